@@ -1,7 +1,8 @@
 # Run `make help` for a list of targets. Each target installs the Python packages that it needs into .venv.
 .DEFAULT_GOAL := help
 
-PYTHON ?= $(shell python3.11 --version >/dev/null 2>&1 && echo python3.11 || echo python3)
+PYTHON_VERSION := $(shell cat .python-version)
+PYTHON ?= $(shell python$(PYTHON_VERSION) --version >/dev/null 2>&1 && echo python$(PYTHON_VERSION) || echo python3)
 VENV ?= .venv
 BIN := $(VENV)/bin
 
@@ -26,8 +27,8 @@ TEST_LOCKS := installer demo runtime test docs kubectl
 PROJECT_ENV := $(INSTALLED)-project
 TEST_ENV := $(INSTALLED)-bytecode
 
-CHECK_PYTHON := import sys; sys.version_info >= (3, 11) or sys.exit( \
-	"%s is Python %s, but 3.11 or later is required. Run make with PYTHON=/path/to/python3.11." \
+CHECK_PYTHON := import sys; sys.version_info >= (3, 14) or sys.exit( \
+	"%s is Python %s, but 3.14 or later is required. Run make with PYTHON=/path/to/python3.14." \
 	% (sys.executable, sys.version.split()[0]))
 
 $(INSTALLED)-installer: requirements/installer.lock
@@ -149,7 +150,7 @@ publish: ## Build the image, and push it and the Helm charts (REGISTRY=registry.
 		$(SIGN:%=--sign=%) $(IMAGE_FLAGS)
 
 # Each file is constrained by the files before it, so that all of them can be installed into one environment.
-COMPILE = $(UV) pip compile --quiet --universal --python-version=3.11 --generate-hashes --no-strip-extras \
+COMPILE = $(UV) pip compile --quiet --universal --python-version=$(PYTHON_VERSION) --generate-hashes --no-strip-extras \
 	--custom-compile-command="make lock" $(ARGS)
 
 .PHONY: lock

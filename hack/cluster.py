@@ -1,7 +1,5 @@
 """Reads the cluster of kubectl's current context, for `make publish` and `make install`."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -9,8 +9,6 @@ The output, sandbox/kube_sandbox/apiserver/builtin/types.json, covers the kinds 
 merge rules for lists and maps, protobuf field numbers, and how Go encodes unset fields.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sys

@@ -7,8 +7,6 @@ Usage: generate_chart.py [--check]
 With --check, write nothing and fail if a committed file is out of date.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 import tomllib

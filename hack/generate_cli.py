@@ -5,8 +5,6 @@ Usage: generate_cli.py [--check]
 With --check, write nothing and fail if the committed page is out of date.
 """
 
-from __future__ import annotations
-
 import contextlib
 import importlib
 import io

@@ -5,8 +5,6 @@ Usage: generate_crds.py [--check]
 With --check, write nothing and fail if a committed file is out of date.
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

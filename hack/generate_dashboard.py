@@ -5,8 +5,6 @@ Usage: generate_dashboard.py [--check]
 With --check, write nothing and fail if the committed file is out of date.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sys

@@ -5,8 +5,6 @@ Usage: generate_docs.py [--check]
 With --check, write nothing and fail if a committed page is out of date.
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 The output depends on the version of grpcio-tools, which the lock file pins.
 """
 
-from __future__ import annotations
-
 import argparse
 import subprocess
 import sys

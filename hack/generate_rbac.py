@@ -7,8 +7,6 @@ Usage: generate_rbac.py [--check]
 With --check, write nothing and fail if a committed file is out of date.
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 from typing import TYPE_CHECKING

@@ -3,8 +3,6 @@
 The options change pyproject.toml first. An empty address removes it.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

@@ -1,7 +1,5 @@
 """Generate the JSON Schema and the OpenAPI description of the web UI's API. Fail if a change would break clients."""
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

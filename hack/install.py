@@ -3,8 +3,6 @@
 Every step can be repeated. After a failure or Ctrl-C, the same command continues.
 """
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import json

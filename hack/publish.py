@@ -1,7 +1,5 @@
 """Build the image, and push it and the Helm charts to a registry. Requires Python, a container engine and Helm."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import re

@@ -7,8 +7,6 @@ finish: publish what the draft contains. The image gets the version's tag last.
 Once the registry has a tag with the version, only `finish` does anything. See docs/contributing/releasing.md.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

@@ -3,8 +3,6 @@
 Run it without arguments. It writes demo.svg (while the pod runs) and demo-summary.svg to docs/images.
 """
 
-from __future__ import annotations
-
 import io
 import itertools
 import os

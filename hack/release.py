@@ -3,8 +3,6 @@
 The checksums include any wheels that are in the output folder.
 """
 
-from __future__ import annotations
-
 import argparse
 import hashlib
 import re

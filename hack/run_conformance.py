@@ -6,8 +6,6 @@ The suite (the `battery` package in DIRECTORY) is not part of this repository. T
 with its controllers and RBAC. Its scheduler and host node are disabled, because the suite simulates them.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

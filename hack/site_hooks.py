@@ -1,7 +1,5 @@
 """MkDocs hooks that make Markdown written for the repository render the same way on the documentation site."""
 
-from __future__ import annotations
-
 import logging
 import os
 import re

@@ -6,8 +6,6 @@ units. `--time-factor` divides all of them (see `Settings.scaled`). It does not 
 slot's `timeoutSeconds` or a Group's `maxNodeProvisionTime`.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Annotated, Final, Self
 

@@ -3,8 +3,6 @@
 These are not rules of the CRDs, so that an object which was stored with such an address can still be updated.
 """
 
-from __future__ import annotations
-
 import re
 import socket
 from ipaddress import IPv6Address, ip_address

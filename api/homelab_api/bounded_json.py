@@ -8,15 +8,13 @@ The operator uses it through `runtime.client.decoding`. The reclaim agent uses i
 See docs/contributing/architecture.md.
 """
 
-from __future__ import annotations
-
 import codecs
 import decimal
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from itertools import chain
-from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, Literal
 
 import ijson
 
@@ -36,11 +34,11 @@ CHUNK_SIZE: Final = 64 * 1024
 UNREADABLE_KEY: Final = "unreadableField"
 """The key in `metadata` under which the path and the problem of the first incomplete field are recorded."""
 
-Fields: TypeAlias = Mapping[str, "Fields | None"]
+type Fields = Mapping[str, Fields | None]
 """The keys to keep of a JSON object, or of each object in an array. None keeps all keys of the value."""
-Envelope: TypeAlias = Literal["items", "object"]
+type Envelope = Literal["items", "object"]
 """The key under which a list response or a watch event contains its objects."""
-_Event: TypeAlias = tuple[str, Any]
+type _Event = tuple[str, Any]
 
 _DEPTH_CHANGE: Final = {"start_map": 1, "start_array": 1, "end_map": -1, "end_array": -1}
 _OWN_PREFIXES: Final = (

@@ -1,7 +1,5 @@
 """Status conditions: building them, merging them by type, and telling which ones report a problem."""
 
-from __future__ import annotations
-
 from enum import Enum, IntEnum, StrEnum
 from typing import TYPE_CHECKING, Final, Self
 

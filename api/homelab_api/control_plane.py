@@ -5,8 +5,6 @@ A kubelet can write all other markers on its own Node, although taints only when
 https://kubernetes.io/docs/reference/access-authn-authz/admission-controllers/#noderestriction
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.names import CONTROL_PLANE_LABELS, LABEL_WORKER

@@ -5,8 +5,6 @@ results. Host names are never resolved. The settings are plain JSON and may be i
 docs/design/power-drivers.md#one-slot-per-device.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import json
 import re

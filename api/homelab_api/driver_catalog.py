@@ -4,8 +4,6 @@ The CRD's validation rules, the operator and the power Job all derive their list
 driver, follow "Add a power driver" in docs/contributing/extending.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, NamedTuple
 

@@ -4,8 +4,6 @@ Only the CRD generator and the power Job import these models. The manager passes
 docs/design/power-drivers.md.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Annotated, ClassVar
 from urllib.parse import urlsplit

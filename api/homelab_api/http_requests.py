@@ -1,7 +1,5 @@
 """The requests in the settings of the `http` power driver. See docs/guides/power/http.md."""
 
-from __future__ import annotations
-
 import re
 from typing import Annotated, Final
 

@@ -4,12 +4,10 @@ Models are immutable. Field names are camelCase in JSON and snake_case in Python
 a newer API server or CRD does not break an older manager. The CRD schema validates writes.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Self, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Self
 
 from pydantic import (
     BaseModel,
@@ -37,8 +35,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
 # Raw JSON, before a model has validated it.
-JsonObject: TypeAlias = dict[str, Any]
-UnreadableField: TypeAlias = tuple[str, str | None]
+JsonObject = dict[str, Any]
+type UnreadableField = tuple[str, str | None]
 """The path and value of a field that cannot be parsed. The value is None if a required field is missing."""
 
 _MAX_DURATION_SECONDS = 2**63 // 10**9

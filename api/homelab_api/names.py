@@ -4,8 +4,6 @@ The operator's own keys have a recognizable prefix, so it can clean them up with
 pages publish the docstrings. The key of a JSON annotation is in its record class, in `homelab_autoscaler.slot`.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 GROUP: Final = "infra.homecluster.dev"

@@ -1,10 +1,8 @@
 """Tolerant parsing of stored objects, whose values may be hostile or come from a newer version of the operator."""
 
-from __future__ import annotations
-
 import copy
 from functools import cache
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Self, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Self
 
 from pydantic import BaseModel, StringConstraints, ValidationError
 
@@ -13,8 +11,6 @@ from homelab_api.meta import KubeModel, KubeObject, UnreadableField, abbreviate,
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
-T = TypeVar("T", bound=BaseModel)
-K = TypeVar("K", bound=KubeObject)
 UNKNOWN_NAME: Final = "<unknown>"
 """The placeholder for a name that cannot be parsed. No object can have this name."""
 UNREADABLE_FIX: Final = "Correct the field, or upgrade the operator if a newer version wrote it"
@@ -103,7 +99,7 @@ class TolerantObject(KubeObject):
         return {}
 
 
-def from_stored_json(kind: type[K], body: JsonObject) -> K:
+def from_stored_json[K: KubeObject](kind: type[K], body: JsonObject) -> K:
     """Parse an object of any kind from the API server. `metadata.unreadable_field` names the first dropped value.
 
     Raises:
@@ -143,7 +139,7 @@ def _partial_spec_class(model: type[Spec]) -> Any:
     return type(f"PartOf{model.__name__}", (_PartialSpec, model), {"__module__": __name__})
 
 
-def _parse_partially(
+def _parse_partially[T: BaseModel](
     model: type[T], body: JsonObject, placeholders: JsonObject | None = None
 ) -> tuple[T, dict[str, object]]:
     """Parse a model, dropping invalid values. Return it with the dropped values by path, such as `power.sleep`.

@@ -1,7 +1,5 @@
 """Parses Kubernetes quantities, such as `3900m` and `64Gi`."""
 
-from __future__ import annotations
-
 import re
 from decimal import Decimal
 from typing import TYPE_CHECKING, Final

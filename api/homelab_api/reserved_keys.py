@@ -4,8 +4,6 @@ The operator writes with its own permissions, which NodeRestriction does not lim
 both use these patterns, so they must be valid in RE2 and in Python. See docs/security/threat-model.md.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from typing import Final

@@ -4,10 +4,8 @@ Use the markers in `Annotated[...]`. Only the CRD generator reads them. They are
 because the API server validates writes and objects stored under an older schema must stay readable.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import Annotated, Final, TypeAlias
+from typing import Annotated, Final
 
 from pydantic import BeforeValidator
 
@@ -161,7 +159,7 @@ def _is_key(key: str) -> str:
     return f"{key}.matches('^({DNS_SUBDOMAIN_PATTERN}/)?{_KEY_NAME}$') && {key}.matches('^([^/]{{1,253}}/)?[^/]*$')"
 
 
-DnsLabel: TypeAlias = Annotated[
+DnsLabel = Annotated[
     str,
     Bounds(min_length=1, max_length=63),
     pattern_rule(
@@ -170,18 +168,18 @@ DnsLabel: TypeAlias = Annotated[
         "use lower-case letters, digits and dashes, with a letter or digit at each end",
     ),
 ]
-DnsSubdomain: TypeAlias = Annotated[
+DnsSubdomain = Annotated[
     str,
     Bounds(min_length=1, max_length=253),
     pattern_rule(f"^{DNS_SUBDOMAIN_PATTERN}$", "a valid name", _NAME_FIX),
 ]
-NameOrEmpty: TypeAlias = Annotated[
+NameOrEmpty = Annotated[
     str,
     Bounds(max_length=253),
     pattern_rule(f"^({DNS_SUBDOMAIN_PATTERN})?$", "a valid name", _NAME_FIX),
 ]
 """The name of an object. An empty string is the same as omitting the field."""
-GroupName: TypeAlias = Annotated[
+GroupName = Annotated[
     str,
     Bounds(min_length=1, max_length=63),
     pattern_rule(
@@ -191,20 +189,20 @@ GroupName: TypeAlias = Annotated[
     ),
 ]
 """The name of a Group, which must be valid both as an object name and as a label value."""
-Port: TypeAlias = Annotated[int, Bounds(minimum=1, maximum=65535)]
-Host: TypeAlias = Annotated[
+Port = Annotated[int, Bounds(minimum=1, maximum=65535)]
+Host = Annotated[
     str,
     Bounds(min_length=1, max_length=253),
     pattern_rule("^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$", "a valid host", (
 "use a lower-case host name or an IP address, without brackets, scheme, port or user"
 )),
 ]  # fmt: skip
-KindName: TypeAlias = Annotated[
+KindName = Annotated[
     str,
     Bounds(min_length=1, max_length=63),
     pattern_rule("^[A-Z][A-Za-z0-9]*$", "a kind", "use letters and digits, with an upper-case letter first"),
 ]
-LabelValue: TypeAlias = Annotated[
+LabelValue = Annotated[
     str,
     Bounds(max_length=63),
     pattern_rule(
@@ -213,7 +211,7 @@ LabelValue: TypeAlias = Annotated[
         "use letters, digits, dashes, dots and underscores, with a letter or digit at each end",
     ),
 ]
-LabelKey: TypeAlias = Annotated[
+LabelKey = Annotated[
     str,
     Bounds(min_length=1, max_length=316),
     CelRule(
@@ -234,10 +232,10 @@ def _key_rule(key: str = "key") -> CelRule:
     )
 
 
-Labels: TypeAlias = Annotated[dict[str, LabelValue], Bounds(max_properties=64), _key_rule()]
+Labels = Annotated[dict[str, LabelValue], Bounds(max_properties=64), _key_rule()]
 MAX_NODE_ANNOTATIONS_SIZE: Final = 128 * 1024
 """Half of what Kubernetes allows for all annotations of a Node. The kubelet and the operator also need room."""
-NodeAnnotations: TypeAlias = Annotated[
+NodeAnnotations = Annotated[
     dict[str, Annotated[str, Bounds(max_length=MAX_NODE_ANNOTATIONS_SIZE)]],
     Bounds(max_properties=64),
     _key_rule("key.lowerAscii()"),  # Unlike a label key, an annotation key may have capitals in its domain.
@@ -248,16 +246,16 @@ NodeAnnotations: TypeAlias = Annotated[
 ]
 
 _QUANTITY_FIX: Final = 'use a number with an optional unit and no space, such as "16", "500m" or "32Gi"'
-Quantity: TypeAlias = Annotated[
+Quantity = Annotated[
     str,
     Bounds(min_length=1, max_length=32),
     pattern_rule(
         "^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$", "a quantity", _QUANTITY_FIX
     ),
 ]
-Quantities: TypeAlias = Annotated[dict[str, Quantity], Bounds(max_properties=32), _key_rule()]
+Quantities = Annotated[dict[str, Quantity], Bounds(max_properties=32), _key_rule()]
 """A map from resource name to quantity string, for example `cpu: "16"`."""
-_IntOrQuantity: TypeAlias = Annotated[
+_IntOrQuantity = Annotated[
     str,
     BeforeValidator(lambda value: str(value) if type(value) is int else value),
     IntOrString(),
@@ -270,10 +268,10 @@ _IntOrQuantity: TypeAlias = Annotated[
     ),
 ]
 # The API server's cost estimate ignores the length of an int-or-string, which rules out a pattern or more entries.
-ResourceList: TypeAlias = Annotated[dict[str, _IntOrQuantity], Bounds(max_properties=30), _key_rule()]
+ResourceList = Annotated[dict[str, _IntOrQuantity], Bounds(max_properties=30), _key_rule()]
 """Like `Quantities`, but a whole number needs no quotes, as in the built-in kinds."""
 
-DecimalOrEmpty: TypeAlias = Annotated[
+DecimalOrEmpty = Annotated[
     str,
     Bounds(max_length=32),
     pattern_rule(
@@ -283,23 +281,23 @@ DecimalOrEmpty: TypeAlias = Annotated[
     ),
 ]
 """A number that is not negative. An empty string is the same as omitting the field."""
-Rate: TypeAlias = Annotated[
+Rate = Annotated[
     str,
     Bounds(min_length=1, max_length=16),
     pattern_rule("^[0-9]+([.][0-9]+)?$", "a rate", 'use a quoted decimal number, such as "0.012"'),
 ]
 DECIMAL_PATTERN: Final = "^-?[0-9]+([.][0-9]+)?$"
-Decimal: TypeAlias = Annotated[
+Decimal = Annotated[
     str,
     Bounds(min_length=1, max_length=32),
     pattern_rule(DECIMAL_PATTERN, "a number", 'use a quoted decimal number, such as "0.15" or "-20"'),
 ]
-Currency: TypeAlias = Annotated[
+Currency = Annotated[
     str,
     Bounds(min_length=1, max_length=16),
     pattern_rule("^[A-Z]{3}$", "a currency", "use a three-letter code, such as EUR"),
 ]
-ZoneName: TypeAlias = Annotated[
+ZoneName = Annotated[
     str,
     Bounds(min_length=1, max_length=64),
     pattern_rule("^[A-Z][-+A-Za-z0-9_/]*$", "a time zone", "use an IANA name such as Europe/Berlin, or UTC"),

@@ -1,7 +1,5 @@
 """The time window that schedules and maintenance wake share."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """Builds config/ with Kustomize, and wraps each component's changes in the condition that enables it."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Inserts Helm values into the manifests from config/. The replaced content becomes the value's default."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from chart.template import Block, ExtraEntries, InAction, Inline

@@ -3,8 +3,6 @@
 Strings in the manifest are not escaped, so they may contain template syntax.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Renders the chart's values as values.yaml, values.schema.json and README.md."""
 
-from __future__ import annotations
-
 import json
 import textwrap
 from typing import TYPE_CHECKING, Any

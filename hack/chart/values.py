@@ -1,7 +1,5 @@
 """The chart's values, with their descriptions and constraints."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from typing import Any
 

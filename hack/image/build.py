@@ -1,7 +1,5 @@
 """Build the container image with Docker, Podman or Buildah. Requires only Python and pip."""
 
-from __future__ import annotations
-
 import argparse
 import ast
 import json

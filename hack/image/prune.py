@@ -8,8 +8,6 @@ Files are deleted but never edited, so libraries can be upgraded as usual. The b
 pattern no longer exists. `make test-runtime` fails if a deleted file is needed.
 """
 
-from __future__ import annotations
-
 import compileall
 import importlib.metadata
 import py_compile

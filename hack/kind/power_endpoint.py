@@ -164,7 +164,7 @@ class Endpoint:
 async def _body(request: web.Request) -> dict:
     try:
         return dict(await request.json())
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise web.HTTPBadRequest(text="the body must be a JSON object") from None
 
 

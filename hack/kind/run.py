@@ -62,7 +62,7 @@ def is_working(engine: str) -> bool:
     """Return whether the engine is installed and its daemon, if it has one, is running."""
     try:
         subprocess.run([engine, "info"], capture_output=True, timeout=60, check=True)
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return False
     return True
 

@@ -1,7 +1,5 @@
 """Renders the annotation reference from the record classes and the annotation keys."""
 
-from __future__ import annotations
-
 import ast
 import dataclasses
 import inspect

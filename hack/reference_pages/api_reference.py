@@ -1,7 +1,5 @@
 """Renders the API reference from the API types, the enums and the label and taint keys."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 from collections import Counter

@@ -1,7 +1,5 @@
 """Renders the decision table for slots."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.phase import KUBERNETES_TAINTS, RULES, ClaimKind, MachineState, Operation, Rule

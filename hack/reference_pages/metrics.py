@@ -1,7 +1,5 @@
 """Renders the page that lists the Prometheus metrics."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.monitoring.catalog import MetricDescription, list_metrics

@@ -1,7 +1,5 @@
 """Renders the page that lists the operator's settings."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from homelab_api.docstrings import field_descriptions

@@ -1,7 +1,5 @@
 """Renders the diagram and table on the state machine page, and the table on the power-off page."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.lifecycle import fsm

@@ -3,8 +3,6 @@
 These checks enforce nothing. The API server authorizes each request that an action sends.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final

@@ -1,7 +1,5 @@
 """The argument and the result that all actions share."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """Freezes and unfreezes a pool."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import TYPE_CHECKING
 

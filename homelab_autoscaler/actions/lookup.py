@@ -3,8 +3,6 @@
 They read a slot's pool and schedules, and detect slots that the operator has never reconciled.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api import names

@@ -1,7 +1,5 @@
 """Changes the mode of a machine: on, off or auto. The operator creates and releases the claims."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """Lists the pods that an action would remove, so that the user can confirm it."""
 
-from __future__ import annotations
-
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Hands a machine to its owner, and returns it to its pool."""
 
-from __future__ import annotations
-
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine, enabled_patch

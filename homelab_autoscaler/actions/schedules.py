@@ -1,7 +1,5 @@
 """Overrides a schedule once. An override expires automatically."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 

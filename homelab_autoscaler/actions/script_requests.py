@@ -1,7 +1,5 @@
 """The request of one `run MACHINE -- COMMAND`, which expires unless it is renewed. See docs/design/claims.md."""
 
-from __future__ import annotations
-
 import secrets
 from dataclasses import replace
 from datetime import timedelta

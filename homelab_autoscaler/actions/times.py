@@ -1,7 +1,5 @@
 """Parses the end time that a user enters for a claim or a freeze."""
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, datetime, time, timedelta, tzinfo
 from typing import Final
@@ -55,7 +53,7 @@ def _parse_time(text: str, now: datetime, zone: tzinfo | None) -> datetime | Non
         return next(at for at in occurrences if at > now)
     try:
         return now + parse_duration(text)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         pass
     try:
         parsed = datetime.fromisoformat(text)

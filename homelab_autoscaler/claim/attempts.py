@@ -8,8 +8,6 @@ After `max_attempts` failures the slot is *exhausted*. It is not offered again u
 `exhausted_after` cooldown has passed. See docs/design/claims.md.
 """
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 

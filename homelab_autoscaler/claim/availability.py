@@ -1,7 +1,5 @@
 """Determine whether a slot can be claimed, and if not, why."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum, auto
 from functools import cached_property

@@ -17,8 +17,6 @@ directly by a user bypass this protocol. The validating webhook rejects duplicat
 fails any duplicate that gets through. See docs/design/claims.md.
 """
 
-from __future__ import annotations
-
 import secrets
 from dataclasses import dataclass
 from datetime import timedelta

@@ -4,8 +4,6 @@ The *boot window* is the time that a claim has to become ready. This module also
 be retried. See docs/design/claims.md.
 """
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """Decides which of two active claims on one slot stays. See `create.py` for the protocol."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Literal
 
 from homelab_autoscaler.claim.sources import FROM_USERS, source_of

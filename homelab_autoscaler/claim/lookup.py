@@ -5,9 +5,7 @@ of the number of slots. Field selectors on custom resources need Kubernetes 1.31
 full list.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Final, Protocol, TypeVar
+from typing import TYPE_CHECKING, Final, Protocol
 
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import KubeObject
@@ -18,13 +16,11 @@ if TYPE_CHECKING:
     from collections.abc import Collection
 
 
-T = TypeVar("T", bound=KubeObject)
-
 SLOT_FIELD: Final = "spec.slotRef.name"
 """The CRD declares this field in `selectableFields`."""
 
 
-class _ListResult(Protocol[T]):
+class _ListResult[T: KubeObject](Protocol):
     @property
     def items(self) -> list[T]: ...
 
@@ -32,7 +28,9 @@ class _ListResult(Protocol[T]):
 class ClaimReader(Protocol):
     """The method of `runtime.Client` needed to list claims."""
 
-    def list(self, kind: type[T], namespace: str | None = None, *, field_selector: str | None = None) -> _ListResult[T]:
+    def list[T: KubeObject](
+        self, kind: type[T], namespace: str | None = None, *, field_selector: str | None = None
+    ) -> _ListResult[T]:
         """List objects from the API server."""
         ...
 

@@ -3,8 +3,6 @@
 Because names are deterministic, a retried create finds the object from the first try instead of duplicating it.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 The order depends on the slots' prices, which are also parsed here. See docs/design/provider.md.
 """
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal, InvalidOperation
 from typing import TYPE_CHECKING, Final, NamedTuple

@@ -1,7 +1,5 @@
 """The sources of requests. In the API, their enum is named `Call`. See docs/contributing/extending.md."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 

@@ -9,8 +9,6 @@ crash in between loses the event, so conditions are the durable record.
 `publish_condition_warnings` is also used for slots. Its warnings are published before the write.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final, Literal
 

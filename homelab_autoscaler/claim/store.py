@@ -1,8 +1,6 @@
 """The part of the API client that `ClaimFactory` uses."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import TYPE_CHECKING, Protocol
 
 from homelab_api.meta import KubeObject
 from homelab_autoscaler.claim.lookup import ClaimReader
@@ -11,21 +9,19 @@ from homelab_autoscaler.runtime.client.objects import ObjectReader
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime.client.patch import Patch
 
-T = TypeVar("T", bound=KubeObject)
-
 
 class ClaimStore(ClaimReader, ObjectReader, Protocol):
     """The methods of `runtime.Client` needed to create and release claims. Reads must be uncached."""
 
-    def create(self, obj: T) -> T:
+    def create[T: KubeObject](self, obj: T) -> T:
         """Create an object."""
         ...
 
-    def patch(self, kind: type[T], name: str, namespace: str | None, patch: Patch) -> T:
+    def patch[T: KubeObject](self, kind: type[T], name: str, namespace: str | None, patch: Patch) -> T:
         """Patch an object."""
         ...
 
-    def delete(
+    def delete[T: KubeObject](
         self,
         kind: type[T],
         name: str,

@@ -4,8 +4,6 @@ The operator and the commands both apply `current_requests` before they read or 
 with `kubectl` therefore takes effect in the right order, even while the operator is down.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 

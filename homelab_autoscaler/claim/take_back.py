@@ -4,8 +4,6 @@ A request gets the running machine back, unless the machine may have received it
 *outlasted* a command once it has kept running for so long that the command can no longer take effect.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import timedelta
 from functools import cached_property

@@ -3,8 +3,6 @@
 See docs/design/claims.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names

@@ -1,7 +1,5 @@
 """Finds mistakes in a claim's spec. The CRD accepts them, because homecluster-dev/homelab-autoscaler stores them."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import Node

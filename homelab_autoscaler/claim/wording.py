@@ -1,7 +1,5 @@
 """Describes the progress and the end of a claim for users, in the same words in events and in views."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from homelab_api.v2alpha1 import ClaimPhase, Reason

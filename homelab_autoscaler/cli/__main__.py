@@ -1,7 +1,5 @@
 """Entry point of `homelab-autoscaler`, `kubectl-homelab` and `python -m homelab_autoscaler.cli`."""
 
-from __future__ import annotations
-
 import atexit
 import gc
 import os

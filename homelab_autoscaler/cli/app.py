@@ -3,13 +3,11 @@
 A command's module is imported only when that command runs. This keeps `--help` fast and the operator's memory use low.
 """
 
-from __future__ import annotations
-
 import importlib.util
 import platform
 import re
 import sys
-from typing import TYPE_CHECKING, Annotated, Any, Final, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Annotated, Any, Final, NamedTuple
 
 import typer
 import tzdata
@@ -19,8 +17,6 @@ from homelab_autoscaler.cli.help import CommandGroup, LeafCommand, did_you_mean
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-
-_Function = TypeVar("_Function", bound="Callable[..., Any]")
 
 
 class CommandEntry(NamedTuple):
@@ -165,7 +161,7 @@ class App(typer.Typer):
             **options,
         )
 
-    def command(self, name: str | None = None, **options: Any) -> Callable[[_Function], _Function]:
+    def command[F: Callable[..., Any]](self, name: str | None = None, **options: Any) -> Callable[[F], F]:
         """Return a decorator that registers a function as a command."""
         return super().command(name, **{"cls": LeafCommand, **options})
 

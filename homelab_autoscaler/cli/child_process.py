@@ -1,7 +1,5 @@
 """Runs a user's command as if the shell had started it: with the same files, signals and exit code."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

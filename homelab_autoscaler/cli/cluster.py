@@ -1,11 +1,9 @@
 """Finds pools and machines in a cluster, so that the user does not have to name their namespace."""
 
-from __future__ import annotations
-
 import shlex
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import KubeObject
@@ -23,7 +21,6 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.runtime import Client, Clock
 
-T = TypeVar("T", bound=KubeObject)
 _NOUNS: Final[dict[type[KubeObject], str]] = {Node: "machine", Group: "pool"}
 _SCHEDULED_MACHINE_ALIASES: Final = frozenset({"sm", "scheduledmachine", "scheduledmachines"})
 _MAX_LISTED_NAMES: Final = 10
@@ -49,7 +46,7 @@ class Cluster:
     context_namespace: str | None = None
     flags: tuple[str, ...] = ()
 
-    def search(self, kind: type[T], name: str | None = None) -> list[T]:
+    def search[T: KubeObject](self, kind: type[T], name: str | None = None) -> list[T]:
         """List the objects of a kind, or only those with a name, in `--namespace` or else in all namespaces.
 
         For a user who may not list all namespaces, this tries the context's namespace and the usual ones.
@@ -108,7 +105,7 @@ class Cluster:
             return next(operator_flag_values(self.client, find_operator_namespace(self.client), "--namespace"), None)
         return None
 
-    def find(self, kind: type[T], name: str) -> T:
+    def find[T: KubeObject](self, kind: type[T], name: str) -> T:
         """Return the object with this name, from whichever namespace has it.
 
         Raises:
@@ -138,7 +135,7 @@ class Cluster:
             return machine
         return Cluster(self.client, self.clock, machine.namespace).find(Node, slot_ref.name)
 
-    def select_one(self, name: str, matches: Sequence[T]) -> T:
+    def select_one[T: KubeObject](self, name: str, matches: Sequence[T]) -> T:
         """Return the first match in the context's namespace, or else the first match.
 
         Raises:

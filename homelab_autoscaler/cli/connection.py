@@ -4,8 +4,6 @@ This module defines the kubectl-style flags, loads the kubeconfig, and converts 
 Commands use `open_cluster`. `connected` is a shortcut for code that needs only a client and one namespace.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import contextmanager, suppress
 from http import HTTPStatus

@@ -1,7 +1,5 @@
 """Exit codes, warnings, and the exceptions that end a command with a message on stderr."""
 
-from __future__ import annotations
-
 import sys
 from enum import IntEnum
 

@@ -9,8 +9,6 @@ Examples:
 A flag is listed under the heading given by its `rich_help_panel`.
 """
 
-from __future__ import annotations
-
 import inspect
 import re
 import textwrap

@@ -1,7 +1,5 @@
 """Logging setup: readable lines on a terminal, and one JSON object per line elsewhere."""
 
-from __future__ import annotations
-
 import logging
 import sys
 from enum import StrEnum

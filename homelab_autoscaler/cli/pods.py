@@ -1,7 +1,5 @@
 """Finds the pod that `pod/NAME` or `pod/NAMESPACE/NAME` refers to. Pods are rarely in the pools' namespace."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Checks listen addresses before startup, so that a port in use gives a clear error instead of a traceback."""
 
-from __future__ import annotations
-
 import errno
 
 from homelab_autoscaler.cli.errors import CommandError, UsageError

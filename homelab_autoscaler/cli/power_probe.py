@@ -3,8 +3,6 @@
 The command annotates a slot. The operator then runs a probe Job and records the result on the slot.
 """
 
-from __future__ import annotations
-
 import secrets
 from typing import TYPE_CHECKING, Final
 

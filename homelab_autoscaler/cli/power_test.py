@@ -5,13 +5,11 @@ machine and its pods therefore apply. If the command cannot finish, for example 
 the annotation expires after an hour, and the machine returns to its previous state.
 """
 
-from __future__ import annotations
-
 import signal
 import socket
 from dataclasses import replace
 from datetime import timedelta
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 import typer
 
@@ -57,7 +55,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client, Clock
     from homelab_autoscaler.settings import Settings
 
-T = TypeVar("T")
 _POLL_INTERVAL: Final = 1.0
 _PROGRESS_INTERVAL: Final = 30.0
 """Seconds without output after which the command prints what it waits for."""
@@ -310,7 +307,7 @@ class PowerCycleRunner:
             if result.watts is not None:
                 self._watts[watts_field] = result.watts
 
-    def _wait_for(self, description: str, poll: Callable[[], T | None]) -> T:
+    def _wait_for[T](self, description: str, poll: Callable[[], T | None]) -> T:
         """Call `poll` until it returns a truthy value, and return that value.
 
         Raises:

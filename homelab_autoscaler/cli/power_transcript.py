@@ -4,8 +4,6 @@ A probe Job writes its transcript only to its pod's log. The command reads that 
 the operator needs no access to logs.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api import names

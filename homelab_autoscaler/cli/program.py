@@ -1,7 +1,5 @@
 """Adapts help texts and messages to the user: the name under which they run this program, and their time zone."""
 
-from __future__ import annotations
-
 import re
 import sys
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """`run MACHINE -- COMMAND`: keeps machines on while a command runs. Stdin and stdout belong to that command."""
 
-from __future__ import annotations
-
 import threading
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final

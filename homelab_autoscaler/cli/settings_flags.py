@@ -4,8 +4,6 @@ A new field gets its flag, variable and help text without a change here. Flags o
 the defaults. The model validates all values, so errors read the same for every source.
 """
 
-from __future__ import annotations
-
 import inspect
 import math
 import os

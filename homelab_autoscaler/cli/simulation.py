@@ -1,7 +1,5 @@
 """Loads the optional `homelab_simulation` package, which the `demo` command needs."""
 
-from __future__ import annotations
-
 import importlib
 from typing import TYPE_CHECKING
 

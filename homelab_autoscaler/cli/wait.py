@@ -1,9 +1,7 @@
 """Applies an action to several machines or pools, and implements `--wait` and `--timeout`."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Annotated, Final, TypeVar
+from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
@@ -30,7 +28,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.views.machine import MachineObjects
     from homelab_autoscaler.views.snapshot import PoolSnapshot
 
-T = TypeVar("T", bound="KubeObject")
 DEFAULT_TIMEOUT: Final = "15m"
 """Longer than the default boot deadline, so that a failed boot is reported with its reason."""
 POLL_INTERVAL: Final = 1.0
@@ -127,7 +124,7 @@ def wait_seconds(timeout: str | None, *, wait: bool) -> float | None:
     return seconds
 
 
-def apply_to_each(
+def apply_to_each[T: "KubeObject"](
     cluster: Cluster, targets: Iterable[T], action: Callable[[T], Goal | None], timeout: float | None, undo: str = ""
 ) -> None:
     """Run the action once for each target, then wait for the goals that it returns, unless `timeout` is None.

@@ -1,7 +1,5 @@
 """Reads and writes Kubernetes objects as YAML."""
 
-from __future__ import annotations
-
 import json
 import re
 import sys
@@ -24,8 +22,8 @@ if TYPE_CHECKING:
 class _Loader(yaml.SafeLoader):
     """A YAML loader that reads timestamps, `=` and values such as `10:20:30` as strings, as kubectl does."""
 
-    def resolve(self, kind: type[yaml.Node], value: str, implicit: tuple[bool, bool]) -> str:
-        tag: str = super().resolve(kind, value, implicit)  # type: ignore[no-untyped-call]
+    def resolve(self, kind: Any, value: Any, implicit: Any) -> str:
+        tag: str = super().resolve(kind, value, implicit)
         is_string = kind is yaml.ScalarNode and (":" in value or tag.endswith((":timestamp", ":value")))
         return self.DEFAULT_SCALAR_TAG if is_string else tag
 

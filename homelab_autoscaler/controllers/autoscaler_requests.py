@@ -1,7 +1,5 @@
 """The requests that Cluster Autoscaler ends. The provider creates and deletes its claims."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api import names

@@ -1,7 +1,5 @@
 """The options and objects that the controllers share. They extend those in `lifecycle.dependencies`."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 

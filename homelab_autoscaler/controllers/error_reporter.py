@@ -5,8 +5,6 @@ normally transient error, such as a conflict, is reported if every reconcile fai
 clears the error. See docs/design/crash-safety.md.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """The Group controller: summarizes a pool in the Group's status."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names

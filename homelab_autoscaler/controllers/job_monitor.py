@@ -8,11 +8,9 @@ It is a separate controller so that running operations do not queue behind thous
 docs/design/state-machine.md.
 """
 
-from __future__ import annotations
-
 import threading
 from functools import partial
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import CoreNode, Job
 from homelab_api.meta import KubeObject
@@ -31,7 +29,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.runtime import Clock
 
-T = TypeVar("T", bound=KubeObject)
 
 MIN_RETRY_DELAY: Final = 0.05
 """Seconds before the first retry after a conflict. The cache needs a moment to see the other write."""
@@ -64,7 +61,7 @@ class JobMonitorReconciler:
             self._tracked.add(request)
         self.enqueue(request)
 
-    def only_tracked(self, mapper: Callable[[T], Iterable[Request]]) -> Callable[[T], list[Request]]:
+    def only_tracked[T: KubeObject](self, mapper: Callable[[T], Iterable[Request]]) -> Callable[[T], list[Request]]:
         """Wrap an event mapper so that it returns only tracked slots."""
 
         def filtered_mapper(obj: T) -> list[Request]:

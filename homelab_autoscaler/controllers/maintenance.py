@@ -3,8 +3,6 @@
 The claim is its only write.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 import structlog

@@ -1,9 +1,7 @@
 """Map watch events to reconcile requests for related objects. All lookups use cache indexes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.v2alpha1 import GroupCondition, Node
@@ -22,8 +20,7 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim
     from homelab_autoscaler.lifecycle.observation.cached_objects import CachedObjects
 
-T = TypeVar("T")
-Mapper: TypeAlias = Callable[[T], list[Request]]
+type Mapper[T] = Callable[[T], list[Request]]
 
 freeze_or_power_cut_changed = changed(
     lambda group: group.metadata.annotations,
@@ -67,7 +64,7 @@ class EventMappers:
         dependents = self._cached.slots.by_index(INDEX_HOST, f"{slot.namespace}/{slot.name}")
         return [Request(slot.namespace, name) for name in (*slot.spec.depends_on, *(obj.name for obj in dependents))]
 
-    def with_related(self, mapper: Mapper[T]) -> Mapper[T]:
+    def with_related[T](self, mapper: Mapper[T]) -> Mapper[T]:
         """Wrap a mapper to slots, so that it also returns their hosts and dependents."""
         return lambda obj: [
             *mapper(obj),
@@ -104,15 +101,15 @@ class EventMappers:
         slots = self._cached.slots_of_pool(group.namespace, group.name)
         return [Request(slot.namespace, slot.name) for slot in slots]
 
-    def to_groups(self, mapper: Mapper[T]) -> Mapper[T]:
+    def to_groups[T](self, mapper: Mapper[T]) -> Mapper[T]:
         """Wrap a mapper to slots, so that it returns their Groups."""
         return lambda obj: [Request(slot.namespace, slot.group) for slot in self._slots(obj, mapper) if slot.group]
 
-    def to_nodes(self, mapper: Mapper[T]) -> Mapper[T]:
+    def to_nodes[T](self, mapper: Mapper[T]) -> Mapper[T]:
         """Wrap a mapper to slots, so that it returns their Kubernetes nodes."""
         return lambda obj: [Request("", name) for slot in self._slots(obj, mapper) for name in node_name_of_slot(slot)]
 
-    def to_schedules(self, mapper: Mapper[T]) -> Mapper[T]:
+    def to_schedules[T](self, mapper: Mapper[T]) -> Mapper[T]:
         """Wrap a mapper to slots, so that it returns the ScheduledMachines that name them."""
         return lambda obj: [
             Request(machine.namespace, machine.name)
@@ -120,7 +117,7 @@ class EventMappers:
             for machine in self._cached.schedules_of_slot(slot.namespace, slot.name)
         ]
 
-    def to_claims(self, mapper: Mapper[T]) -> Mapper[T]:
+    def to_claims[T](self, mapper: Mapper[T]) -> Mapper[T]:
         """Wrap a mapper to slots, so that it returns their claims, except those that only wait for their TTL.
 
         Those have their own requeue timer, and a busy slot has dozens of them.
@@ -138,7 +135,7 @@ class EventMappers:
         of_cluster_api = (Request(obj.namespace, obj.name) for obj in self._cached.cluster_api_schedules(node.name))
         return [*self.to_schedules(self.slots_of_node)(node), *of_cluster_api]
 
-    def _slots(self, obj: T, mapper: Mapper[T]) -> list[Node]:
+    def _slots[T](self, obj: T, mapper: Mapper[T]) -> list[Node]:
         """Return the mapper's slots. The cache no longer has the pool and the node of a changed or deleted slot."""
         slots = (self._cached.slots.get(request.name, request.namespace) for request in mapper(obj))
         return [obj] if isinstance(obj, Node) else list(filter(None, slots))

@@ -5,8 +5,6 @@ locks, claims, freezes or reclaims, so that a new Node gets its metadata as earl
 power-on. See docs/design/remembered-nodes.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import CoreNode

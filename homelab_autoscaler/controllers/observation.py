@@ -3,8 +3,6 @@
 It writes `powerState` and the derived phase in one patch. It never starts an operation.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import new_condition

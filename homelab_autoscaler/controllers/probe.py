@@ -4,8 +4,6 @@ A reconcile only starts an attempt or takes its result, so a machine that drops 
 docs/design/standalone-machines.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """Register the operator's informers and controllers with a manager."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 from homelab_api.core import CoreNode, Job

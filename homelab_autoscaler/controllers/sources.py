@@ -1,7 +1,5 @@
 """The table of sources: one function for each way to request a machine. See `lifecycle/rules/requests.py`."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Informer transforms that drop unused fields from cached objects to save memory."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import NodeInfo, NodeStatus

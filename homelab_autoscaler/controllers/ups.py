@@ -3,8 +3,6 @@
 The claim and slot controllers act on that status. See docs/use-cases/power-cut.md.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 

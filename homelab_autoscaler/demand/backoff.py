@@ -4,8 +4,6 @@ A claim lists the pod templates for which it was created. While its machine is r
 the pods of each template. When the claim ends, those outcomes turn into backoffs. See docs/design/wake-on-demand.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import datetime, timedelta
 from itertools import chain

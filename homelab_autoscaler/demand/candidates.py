@@ -3,8 +3,6 @@
 The messages go into the events of pods, so they contain no text or workload names of other users.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import timedelta
 from decimal import Decimal

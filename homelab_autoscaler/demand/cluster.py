@@ -1,12 +1,10 @@
 """The objects on which wake on demand bases its decisions, from the operator's caches or from the API server."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from homelab_api.core import CoreNode, Job, PersistentVolume, PersistentVolumeClaim, StorageClass
 from homelab_api.core.policy import PodDisruptionBudget
@@ -45,7 +43,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.demand.pod_fit.needs import Needs
     from homelab_autoscaler.runtime import Client
 
-T = TypeVar("T", bound=KubeObject)
 
 POOL_KINDS: Final[tuple[type[KubeObject], ...]] = (Group, Node, NodeClaim, NodeReclaim, ScheduledMachine, Job)
 """The kinds in the pools' namespace."""
@@ -76,7 +73,7 @@ class ClusterView:
 
     objects: Mapping[type[KubeObject], Sequence[Any]]
 
-    def all(self, kind: type[T]) -> Sequence[T]:
+    def all[T: KubeObject](self, kind: type[T]) -> Sequence[T]:
         """Return the objects of a kind."""
         return self.objects.get(kind, ())
 
@@ -188,7 +185,7 @@ class ClusterView:
     def _indexes(self) -> dict[object, dict[str, list[Any]]]:
         return {}
 
-    def _find(self, kind: type[T], keys_of: Callable[[T], Iterable[str]], key: str) -> Sequence[T]:
+    def _find[T: KubeObject](self, kind: type[T], keys_of: Callable[[T], Iterable[str]], key: str) -> Sequence[T]:
         if (kind, keys_of) not in self._indexes:
             index = defaultdict(list)
             for obj in self.all(kind):

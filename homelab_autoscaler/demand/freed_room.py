@@ -1,7 +1,5 @@
 """Finds the pending pods that only wait for terminating pods on a running node. See docs/design/wake-on-demand.md."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final, NamedTuple

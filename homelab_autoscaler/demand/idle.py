@@ -3,8 +3,6 @@
 The claim's `Idle` condition stores the result. Its `lastTransitionTime` is the start of the idle timeout.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, replace
 from datetime import timedelta

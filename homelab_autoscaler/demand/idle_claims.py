@@ -1,7 +1,5 @@
 """Which claims wake on demand releases, and when. This needs no pods, so views can import it cheaply."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase

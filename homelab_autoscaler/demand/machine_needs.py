@@ -1,7 +1,5 @@
 """Finds the machines that pods name in an annotation or mount. See docs/design/standalone-machines.md."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from functools import cached_property
 from typing import TYPE_CHECKING, Final, NamedTuple

@@ -3,8 +3,6 @@
 The wake controller and `explain` both use `WakePlanner`.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from functools import cached_property

@@ -3,8 +3,6 @@
 This applies if `claim/take_back.py` does not let them take the machine back. See docs/design/wake-on-demand.md.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final, NamedTuple
 

@@ -3,8 +3,6 @@
 The released claim's `Idle` condition stores since when the drain has made no progress.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """Decides which pods may wake a machine. See docs/design/wake-on-demand.md."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """A ready machine counts as upcoming while it waits for its devices or labels. See docs/design/wake-on-demand.md."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final, NamedTuple
 

@@ -3,8 +3,6 @@
 `Usage._verdicts` is the table in docs/guides/wake-on-demand.md.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from datetime import UTC, datetime, timedelta
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """Checks the flags in Cluster Autoscaler's Deployment against the pools."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """Checks the installation: CRDs, the operator, the validating webhook, certificates and clocks."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 from http import HTTPStatus
@@ -189,7 +187,7 @@ def _earliest_expiry(bundle: str) -> datetime | None:
 
     try:
         return min(entry.not_valid_after_utc for entry in x509.load_pem_x509_certificates(base64.b64decode(bundle)))
-    except (ValueError, binascii.Error):
+    except ValueError, binascii.Error:
         return None
 
 

@@ -1,7 +1,5 @@
 """Turns the abnormal conditions of pools, slots and claims into findings."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import Severity

@@ -4,8 +4,6 @@ Probes run as Jobs, like power operations, so they test whether a device is reac
 user's computer.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names

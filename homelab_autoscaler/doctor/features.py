@@ -3,8 +3,6 @@
 A feature that no pool uses has no findings.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import sanitize_message

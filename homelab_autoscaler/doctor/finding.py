@@ -1,7 +1,5 @@
 """The result of a check: one entry in the output of `homelab-autoscaler doctor`."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

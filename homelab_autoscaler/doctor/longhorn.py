@@ -1,7 +1,5 @@
 """Checks that Longhorn keeps no data on the machines of a pool."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import sanitize_message

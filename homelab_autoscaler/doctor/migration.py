@@ -1,7 +1,5 @@
 """Checks for the remains of homecluster-dev/homelab-autoscaler and 5-Spot, and names the next step of the migration."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names

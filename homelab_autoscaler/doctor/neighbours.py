@@ -1,7 +1,5 @@
 """Reads the objects of other software in the cluster. They may be missing, malformed or unreadable."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, ClassVar, Final
@@ -94,7 +92,7 @@ def read_neighbours(client: Client, kinds: Sequence[type[KubeObject]] = _KINDS) 
     for kind in kinds:
         try:
             objects[kind] = client.list(kind).items
-        except (KindNotServedError, NotFoundError):
+        except KindNotServedError, NotFoundError:
             continue
         except ApiError as error:
             errors[kind] = sanitize_message(f"Cannot list {kind.resource.group_resource}: {error.message}")

@@ -1,7 +1,5 @@
 """Checks the pools: node names, unmanaged nodes, Job placement, boot times, Node objects and agents."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING
 

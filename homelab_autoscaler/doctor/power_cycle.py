@@ -3,8 +3,6 @@
 Nothing here changes the cluster.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING

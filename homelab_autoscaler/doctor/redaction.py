@@ -3,8 +3,6 @@
 Fields in which users write commands or requests are masked completely, because a password can look like any word.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Collects the file that `doctor --report` writes. It never reads Secrets or ConfigMaps."""
 
-from __future__ import annotations
-
 import json
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final

@@ -1,7 +1,5 @@
 """Checks which rollouts a kept Node blocks now, or can block later."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import sanitize_message

@@ -3,8 +3,6 @@
 Host names are compared, not resolved, because the user's computer may get other answers than the cluster.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 from urllib.parse import urlsplit
 

@@ -1,7 +1,5 @@
 """Checks `spec.probe` and `spec.dependsOn`. It sends no probe, because the user may be in another network."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final

@@ -3,11 +3,9 @@
 Optional data that the user has no permission to read is None, and the checks report that they were skipped.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, ClassVar, Final, TypeVar
+from typing import TYPE_CHECKING, ClassVar, Final
 
 from pydantic import Field
 
@@ -90,9 +88,6 @@ class AdmissionPolicyBinding(KubeObject):
 
     spec: JsonObject = Field(default_factory=dict)
 
-
-R = TypeVar("R")
-K = TypeVar("K", bound=KubeObject)
 
 INVALID_TEST_FIELD: Final = "spec.killIfCommands[0]"
 """The field of the test slot that the webhook must reject."""
@@ -260,7 +255,7 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
     )
 
 
-def list_in_pools(client: Client, kind: type[K], target: DoctorTarget) -> tuple[K, ...]:
+def list_in_pools[K: KubeObject](client: Client, kind: type[K], target: DoctorTarget) -> tuple[K, ...]:
     """List the objects of a kind in the pools' namespaces."""
     try:
         found = (obj for namespace in target.namespaces for obj in client.list(kind, namespace).items)
@@ -285,7 +280,7 @@ def _list_schedules(client: Client, target: DoctorTarget) -> Sequence[ScheduledM
     """Also list the Cluster API machines of other namespaces, which usually have no pool."""
     try:
         schedules = client.list(ScheduledMachine).items
-    except (ForbiddenError, KindNotServedError):
+    except ForbiddenError, KindNotServedError:
         return list_in_pools(client, ScheduledMachine, target)
     return [obj for obj in schedules if obj.namespace in target.namespaces or obj.spec.slot_ref is None]
 
@@ -315,17 +310,17 @@ def _read_autoscaler(client: Client, target: DoctorTarget) -> Deployment | None:
     return _read_if_available(lambda: client.get(Deployment, name, namespace))
 
 
-def _read_if_permitted(read: Callable[[], R]) -> R | None:
+def _read_if_permitted[R](read: Callable[[], R]) -> R | None:
     try:
         return read()
     except ForbiddenError:
         return None
 
 
-def _read_if_available(read: Callable[[], R]) -> R | None:
+def _read_if_available[R](read: Callable[[], R]) -> R | None:
     try:
         return read()
-    except (ForbiddenError, NotFoundError):
+    except ForbiddenError, NotFoundError:
         return None
 
 

@@ -1,7 +1,5 @@
 """Checks how the taints of a pool's machines affect DaemonSets and the descheduler."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from typing import TYPE_CHECKING, Final
@@ -91,7 +89,7 @@ def _parse_yaml(text: str) -> object:
     try:
         # Any tenant can write this text. With `safe_load`, merge keys can take exponential time.
         return yaml.load(text, yaml.BaseLoader)  # noqa: S506 - this loader creates only strings, lists and dicts
-    except (yaml.YAMLError, RecursionError, ValueError, OverflowError):
+    except yaml.YAMLError, RecursionError, ValueError, OverflowError:
         return None
 
 

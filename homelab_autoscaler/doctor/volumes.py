@@ -1,7 +1,5 @@
 """Lists and resolves the servers of the cluster's volumes, for `doctor` and `init`."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress

@@ -13,8 +13,6 @@ Times are whole seconds since the epoch. The parts of an interval therefore add 
 days with a daylight saving change get their real length.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from datetime import date, datetime, time
 from typing import TYPE_CHECKING, Final, NamedTuple

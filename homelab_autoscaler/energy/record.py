@@ -4,8 +4,6 @@ When a slot is first reported as booting, its startup Job may not have run yet, 
 meter reading are unknown. Until they are known, the open interval is *provisional* and has no `source`.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING
@@ -179,7 +177,7 @@ def _advance_counters(
     """Add the closed intervals to the leader's counters. Each counter grows by at least its published amount."""
     leader_start = epoch_seconds(observation.leader_since)
     closed_tally = sum_tallies(part.tally(leader_start) for part in closed)
-    added = EnergyTotals(*map(max, published.tally(leader_start), closed_tally))
+    added = EnergyTotals(*map(max, published.tally(leader_start), closed_tally, strict=True))
     counters = add_to_counters(record, added, observation.tariff, observation.leader_since)
     capped = dict(zip(counters._fields, _capped(counters), strict=True))
     return EnergyCounters(since=_from_epoch_seconds(leader_start), **capped)

@@ -1,7 +1,5 @@
 """Keeps the broker's retained messages equal to the cluster's state, and passes commands to the `CommandRunner`."""
 
-from __future__ import annotations
-
 import random
 import threading
 from contextlib import suppress

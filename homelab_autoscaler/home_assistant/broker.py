@@ -1,7 +1,5 @@
 """One MQTT 5 connection to the broker. Neither side keeps anything for the next connection."""
 
-from __future__ import annotations
-
 import ssl
 from collections import deque
 from contextlib import contextmanager, suppress
@@ -70,7 +68,7 @@ class Broker:
             return None
         try:
             return context_for_pem(ca) if ca else ssl.create_default_context()
-        except (ssl.SSLError, TypeError):
+        except ssl.SSLError, TypeError:
             raise BrokerError(f"ca.crt is not a PEM certificate. Correct it in {_CREDENTIALS}") from None
 
     def _read(self, key: str) -> str:

@@ -1,7 +1,5 @@
 """Executes the commands of the controls. Any client of the broker can send one, so they are untrusted."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import timedelta

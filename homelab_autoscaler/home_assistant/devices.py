@@ -1,7 +1,5 @@
 """Derives the state of each Home Assistant device from the cluster's objects. A device is a machine or a pool."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final

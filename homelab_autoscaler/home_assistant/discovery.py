@@ -3,8 +3,6 @@
 See https://www.home-assistant.io/integrations/mqtt/#device-discovery-payload.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from datetime import timedelta

@@ -4,8 +4,6 @@ The retained owner topic identifies another cluster even while its bridge is dow
 same UIDs, so it is detected only while the other bridge runs.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.home_assistant.broker import BrokerError, Connection

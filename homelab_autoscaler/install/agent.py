@@ -3,8 +3,6 @@
 The agent is a pod on a user's workstation. `policies/agent.py` restricts its token. See docs/design/reclaim.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names

@@ -1,7 +1,5 @@
 """Finds the installed operator from objects that only administrators can write."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names

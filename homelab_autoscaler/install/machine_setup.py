@@ -3,8 +3,6 @@
 This module writes the calls of the functions in setup-functions.sh. See docs/guides/appliances.md.
 """
 
-from __future__ import annotations
-
 import base64
 import gzip
 import re

@@ -5,8 +5,6 @@ cannot be converted. A v2alpha1 object only has to leave the operator's namespac
 dropped fields, and differences that affect the user's power scripts.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 

@@ -4,8 +4,6 @@ A test runs the whole operator with only these permissions. It fails if a reques
 used, so this list stays in sync with the code.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Final

@@ -1,7 +1,5 @@
 """Generates a Group and slots for nodes that are already in the cluster, for `init` and `manifests pool`."""
 
-from __future__ import annotations
-
 import hashlib
 from typing import TYPE_CHECKING, Final
 

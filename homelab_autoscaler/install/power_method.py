@@ -3,11 +3,9 @@
 Everything here is derived from the driver catalog and the drivers' models, so a new driver needs no change.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import cache
-from typing import TYPE_CHECKING, Final, Literal, TypeAlias
+from typing import TYPE_CHECKING, Final, Literal
 
 from pydantic.alias_generators import to_pascal, to_snake
 
@@ -20,7 +18,7 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import JsonObject
 
-Operation: TypeAlias = Literal["startup", "shutdown"]
+type Operation = Literal["startup", "shutdown"]
 PLACEHOLDER: Final = "REPLACE-ME"
 """Marks a value that the user must fill in. The API server rejects it in addresses, keys and Secret names."""
 ACTIVITY_CHECK: Final = "activityCheck"

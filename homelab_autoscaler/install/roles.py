@@ -4,8 +4,6 @@ The lists for the operator and the agent are in `permissions.py`. The list for t
 is in this module.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """Finds the parts of a power script from homecluster-dev/homelab-autoscaler that work differently in our Jobs."""
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """Collects the API errors of the running reconcile, including those that it catches. `ErrorReporter` reports them."""
 
-from __future__ import annotations
-
 from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final, NamedTuple

@@ -1,7 +1,5 @@
 """What the lifecycle functions share: API access, the clock, settings and the state that is kept in memory."""
 
-from __future__ import annotations
-
 import threading
 from dataclasses import dataclass, field, replace
 from datetime import timedelta

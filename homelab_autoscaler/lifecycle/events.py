@@ -3,8 +3,6 @@
 docs/reference/reasons.md explains them.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 SCALE_UP_DEFERRED: Final = "ScaleUpDeferred"

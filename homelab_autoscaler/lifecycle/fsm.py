@@ -26,8 +26,6 @@ removes the claim's finalizer.
 See docs/design/state-machine.md and docs/design/crash-safety.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 

@@ -4,8 +4,6 @@ The evidence is kept in memory. After a restart, a stopped Job is like any other
 been sent. See docs/design/crash-safety.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:

@@ -11,8 +11,6 @@ expired. The uncached check does that.
 See docs/design/state-machine.md.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
@@ -276,7 +274,7 @@ class SlotLocks:
                 operations.append({"op": "remove", "path": _json_pointer(key)})
         try:
             return self._client.patch(Node, slot.name, slot.namespace, JsonPatch(operations))
-        except (PatchTestError, NotFoundError):
+        except PatchTestError, NotFoundError:
             return slot
 
 

@@ -4,8 +4,6 @@ The monitor keeps no state. It derives the next step from the objects in the clu
 See docs/design/state-machine.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import ClaimPhase, PowerState

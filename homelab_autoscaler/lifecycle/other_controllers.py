@@ -4,8 +4,6 @@ Two controllers for one object would undo each other's work. The operator theref
 the other controller holds its leader Lease.
 """
 
-from __future__ import annotations
-
 import threading
 from dataclasses import dataclass
 from datetime import datetime, timedelta

@@ -7,8 +7,6 @@
 Both are removed when the kubelet runs again. See docs/design/provider.md.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 

@@ -12,8 +12,6 @@ conditional write enforces. An operation that starts later stops the probe's pod
 docs/design/power-drivers.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final

@@ -8,8 +8,6 @@ In both cases the Job's result is unknown. It counts as neither success nor fail
 pending.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api import names

@@ -1,7 +1,5 @@
 """The conditions that report problems of maintenance wake."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import new_condition

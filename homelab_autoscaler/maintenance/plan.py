@@ -3,8 +3,6 @@
 The functions are pure. The controller and `explain` both call them. See docs/guides/maintenance.md#maintenance-wake.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final

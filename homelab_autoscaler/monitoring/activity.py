@@ -4,12 +4,10 @@ They are updated from informer events, so they count only what the API server st
 response does not count twice. Operations that finished before this process started are not counted.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 from itertools import product
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from prometheus_client import Counter, Histogram
 from prometheus_client.registry import Collector
@@ -155,9 +153,6 @@ class ActivityMetrics(Collector):
                 yield family
 
 
-T = TypeVar("T", bound=KubeObject)
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ActivityRecorder:
     """Informer event handlers that update `ActivityMetrics` for existing pools.
@@ -284,7 +279,7 @@ class ActivityRecorder:
         return self.groups.get(group_name, namespace)
 
 
-def _old_and_new(event: Event[T]) -> tuple[T | None, T | None]:
+def _old_and_new[T: KubeObject](event: Event[T]) -> tuple[T | None, T | None]:
     """Return the old and new object. The old is None for a create, and both are None for a delete or initial list."""
     if isinstance(event, UpdateEvent):
         if event.old.uid != event.new.uid:  # The object was deleted and re-created.

@@ -1,7 +1,5 @@
 """Lists every metric that the operator can export. The docs, dashboard and alerts are checked against it."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING

@@ -4,8 +4,6 @@ Energy is either measured by a meter or estimated from the watts that the user e
 See docs/guides/energy.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily

@@ -3,8 +3,6 @@
 They are computed from the informer caches on each scrape, so no state is kept per slot.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, field
 from itertools import product

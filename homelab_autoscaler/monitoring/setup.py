@@ -1,7 +1,5 @@
 """Registers the machine and pool metrics with a manager."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.core import CoreNode, Job

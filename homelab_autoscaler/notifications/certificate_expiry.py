@@ -3,8 +3,6 @@
 The events are recorded on every Group, because an expired certificate would stop power operations for its machines.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 

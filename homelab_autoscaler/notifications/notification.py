@@ -1,7 +1,5 @@
 """Defines which events cause a notification, which notifications are duplicates, and their HTTP format."""
 
-from __future__ import annotations
-
 import html
 from collections import Counter
 from dataclasses import asdict, dataclass

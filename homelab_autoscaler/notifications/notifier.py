@@ -1,7 +1,5 @@
 """Queues notifications and sends them on a separate thread, so that a reconcile never waits for delivery."""
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from typing import TYPE_CHECKING, Final

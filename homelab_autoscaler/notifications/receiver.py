@@ -1,7 +1,5 @@
 """Posts notifications over HTTP. The URL is a secret, so no error message may contain any part of it."""
 
-from __future__ import annotations
-
 import base64
 import http.client
 import re

@@ -9,8 +9,6 @@ fresh input and expects the same operation.
 See docs/design/decision-rules.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final

@@ -7,8 +7,6 @@ An *activation* is one boot of the machine. `recentTransitions` is a short list 
 cap the number of activations. They are therefore counted in the separate `recentActivations` list.
 """
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final, Protocol
 

@@ -8,8 +8,6 @@ Duplicates can still appear, for example when a user creates a claim while the w
 not being deleted is then the *owning claim*. The other active claims are *superseded*: they fail permanently.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from enum import StrEnum

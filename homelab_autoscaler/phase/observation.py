@@ -1,7 +1,5 @@
 """What is known about a machine: whether it is up, whether it is usable, and since when."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final

@@ -3,8 +3,6 @@
 The readiness gate, the claim and the slot's status all use these functions, so they always agree.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names

@@ -3,8 +3,6 @@
 This code runs in the pod of a Job. The answer is untrusted. See docs/design/power-drivers.md.
 """
 
-from __future__ import annotations
-
 import copy
 import math
 import re

@@ -4,13 +4,11 @@ A driver only reads the power state and sends commands. Retries, forced power-of
 for all drivers in `switching`.
 """
 
-from __future__ import annotations
-
 import socket
 from abc import ABC, abstractmethod
 from contextlib import contextmanager, suppress
 from enum import StrEnum
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol
 
 from homelab_autoscaler.power.meter import MeterVerdict
 from homelab_autoscaler.power.redaction import Redactor
@@ -25,7 +23,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.power.meter import PowerDraw
     from homelab_autoscaler.power.result import Activity
 
-_Parsed = TypeVar("_Parsed")
 _REQUEST_SHARE: Final = 0.75
 """The part of the remaining time that one request may take. The rest is for reading the state if it gets no reply."""
 _MIN_REQUEST_TIMEOUT: Final = 2.0
@@ -261,7 +258,7 @@ class DriverContext:
         """Return a value of a Secret for an HTTP header, without surrounding spaces."""
         return self.parse_secret(name, key, _header_value, "one line of ASCII characters")
 
-    def parse_secret(self, name: str, key: str, parse: Callable[[str], _Parsed], expected: str) -> _Parsed:
+    def parse_secret[T](self, name: str, key: str, parse: Callable[[str], T], expected: str) -> T:
         """Return a parsed value of a Secret.
 
         Args:
@@ -349,7 +346,7 @@ class DriverContext:
         except NotIdleError:
             self.command_sent = sent_before or self._command_delivered or self._may_be_shutting_down
             raise
-        except (StoppedError, UnconfirmedError, DeviceUnavailableError):
+        except StoppedError, UnconfirmedError, DeviceUnavailableError:
             raise
         except PowerError as error:
             if self._command_delivered and isinstance(error, SettingError | ConnectError):

@@ -3,8 +3,6 @@
 The rule is stated in docs/concepts/removing-power.md. All times are monotonic times of the Job's clock.
 """
 
-from __future__ import annotations
-
 import math
 import socket
 from dataclasses import dataclass
@@ -325,6 +323,6 @@ def _answers(address: tuple[str, int], *, refusal_counts: bool) -> bool:
         socket.create_connection(address, _CONNECT_TIMEOUT).close()
     except ConnectionRefusedError:
         return refusal_counts
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         return False
     return True

@@ -1,7 +1,5 @@
 """The readings of power meters, and a Job's verdict on its meters."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple

@@ -8,8 +8,6 @@ Two independent rules apply. See docs/design/power-drivers.md.
    also occurs in a vendor's well-known message.
 """
 
-from __future__ import annotations
-
 import base64
 import codecs
 import hashlib

@@ -8,8 +8,6 @@
 "Idle" here means shut down and drawing only standby power, not running without load. See docs/design/power-drivers.md.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 

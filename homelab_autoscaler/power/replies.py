@@ -4,8 +4,6 @@ A device can repeat a credential in any encoding, so a message shows a device's 
 `DriverContext.quote`, and a library's exception only through `describe_error`. See docs/design/power-drivers.md.
 """
 
-from __future__ import annotations
-
 import errno
 import io
 import json
@@ -95,7 +93,7 @@ def decode_json(data: bytes) -> object:
     """Return the decoded reply, or None if it is not JSON, is too large, or exceeds the parser's nesting limit."""
     try:
         return json.loads(data.decode("utf-8", "replace")) if len(data) <= MAX_REPLY_BYTES else None
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
 
 
@@ -134,7 +132,7 @@ def decode_body(data: bytes) -> object:
         return None
     try:
         return _xml_value(ET.fromstring(text))  # noqa: S314 - it has no document type
-    except (ET.ParseError, ValueError, RecursionError):
+    except ET.ParseError, ValueError, RecursionError:
         return None
 
 

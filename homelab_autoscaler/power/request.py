@@ -1,7 +1,5 @@
 """What the operator passes to a power Job: the request, the command and the environment variables."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from dataclasses import dataclass
@@ -13,7 +11,7 @@ from pydantic import TypeAdapter, ValidationError, with_config
 from pydantic.alias_generators import to_camel
 
 from homelab_api.driver_catalog import CHECK_USER
-from homelab_api.meta import JsonObject  # noqa: TC001 - pydantic evaluates the annotations
+from homelab_api.meta import JsonObject
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -3,8 +3,6 @@
 See docs/design/power-drivers.md.
 """
 
-from __future__ import annotations
-
 from enum import IntEnum, StrEnum
 from typing import Annotated, Final, Literal
 

@@ -5,8 +5,6 @@ a `PowerResult` as the container's termination message. If the process is killed
 have sent a power command.
 """
 
-from __future__ import annotations
-
 import mmap
 import os
 import threading
@@ -159,7 +157,7 @@ def _change_power(request: PowerRequest, context: DriverContext, evidence: Evide
             _run_step(request.action, step, context, evidence, deadline - reserve)
         except CommandFailedError:
             raise  # Like a rejection, this must not be followed by a step that removes power.
-        except (UnconfirmedError, UnreachableError):
+        except UnconfirmedError, UnreachableError:
             succeeded = False  # Only the last step has to confirm the result.
         if not is_relay(step.driver, step.settings):
             evidence.end_step(step.driver, succeeded=succeeded)

@@ -3,8 +3,6 @@
 The texts are those of sudo, and of src/systemctl/systemctl-logind.c in https://github.com/systemd/systemd.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final, NamedTuple
 

@@ -8,8 +8,6 @@ device can never report the state, an accepted command counts as success, with `
 See docs/design/power-drivers.md.
 """
 
-from __future__ import annotations
-
 import math
 from typing import TYPE_CHECKING, Final
 
@@ -165,7 +163,7 @@ class PowerSwitcher:
         while True:
             try:
                 state = self._read()
-            except (StoppedError, CredentialsError):  # More failed logins could lock the user out.
+            except StoppedError, CredentialsError:  # More failed logins could lock the user out.
                 raise
             except Exception as error:
                 now = self._clock.monotonic()
@@ -254,7 +252,7 @@ class PowerSwitcher:
         try:
             with self._driver.context.sending_command():
                 command()
-        except (CommandFailedError, SettingError):
+        except CommandFailedError, SettingError:
             raise
         except PowerError as error:
             return error

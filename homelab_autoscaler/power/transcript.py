@@ -5,8 +5,6 @@ own secrets, such as its Wi-Fi password, can look like ordinary words, so the na
 value is shown. See docs/design/power-drivers.md.
 """
 
-from __future__ import annotations
-
 import platform
 import re
 import threading

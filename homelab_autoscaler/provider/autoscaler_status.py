@@ -4,8 +4,6 @@ One check detects that the autoscaler has stopped calling. The other finds missi
 protocol does not expose flags, so they are read from the autoscaler's Deployment.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 import structlog

@@ -4,8 +4,6 @@ Cluster Autoscaler treats all codes alike, except UNIMPLEMENTED for optional cal
 events, so it should name the group, the claim or node, and the cause.
 """
 
-from __future__ import annotations
-
 from enum import Enum
 from typing import Final
 

@@ -4,8 +4,6 @@ A client of this port can power machines off. If grpcio served the port, unfinis
 connection limit and lock out Cluster Autoscaler.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from contextlib import closing, suppress

@@ -4,8 +4,6 @@ Only the leader serves gRPC, and its pod has the label `infra.homecluster.dev/le
 behind. A new leader therefore removes it from the other pods, and every pod removes its own label at startup.
 """
 
-from __future__ import annotations
-
 import os
 from typing import TYPE_CHECKING
 

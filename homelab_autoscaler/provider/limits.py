@@ -1,7 +1,5 @@
 """Limits on the memory that an authenticated client can make the gRPC server use."""
 
-from __future__ import annotations
-
 import threading
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any, Final

@@ -1,7 +1,5 @@
 """Prometheus metrics for provider calls, TLS connections and certificate expiry."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram

@@ -5,8 +5,6 @@ the defaults in the request and sets every field. Each duration has two fields: 
 legacy `...Time` for older autoscaler releases. See docs/design/provider.md.
 """
 
-from __future__ import annotations
-
 import math
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final

@@ -4,8 +4,6 @@ If no slot has pricing, both gRPC calls fail with UNIMPLEMENTED. With a price of
 this pool. See docs/design/provider.md.
 """
 
-from __future__ import annotations
-
 from decimal import Decimal
 from typing import TYPE_CHECKING
 

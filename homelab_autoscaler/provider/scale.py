@@ -4,8 +4,6 @@ The calls run one at a time. Each reads the claims from the API server, and then
 without waiting for machines to power on or off. See docs/design/provider.md.
 """
 
-from __future__ import annotations
-
 import threading
 from contextlib import suppress
 from dataclasses import replace

@@ -4,8 +4,6 @@ Only the leader serves. Responses must come from the cache of the process that a
 could give conflicting answers about one pool.
 """
 
-from __future__ import annotations
-
 import ssl
 import tempfile
 import threading

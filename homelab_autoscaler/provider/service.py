@@ -4,12 +4,10 @@ A *view* (`GroupView`) is everything that the provider reports about one group. 
 *legacy* field for older Cluster Autoscaler releases, and a current one.
 """
 
-from __future__ import annotations
-
 import time
 from contextlib import contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Final, TypeVar, cast
+from typing import TYPE_CHECKING, Final, cast
 
 import grpc
 import structlog
@@ -48,7 +46,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.recorder import EventRecorder
 
-M = TypeVar("M", bound="Message")
 log = structlog.get_logger(__name__)
 
 SERVICE_NAME: Final[str] = pb.DESCRIPTOR.services_by_name["CloudProvider"].full_name
@@ -295,7 +292,7 @@ class CloudProviderService:
                 nodes.append(_template(view))
         return nodes
 
-    def _handle_call(self, method: str, context: grpc.ServicerContext, respond: Callable[[], M]) -> M:
+    def _handle_call[M: Message](self, method: str, context: grpc.ServicerContext, respond: Callable[[], M]) -> M:
         """Run `respond`, record metrics and convert errors to gRPC status codes."""
         started = time.perf_counter()
         code = "OK"

@@ -4,8 +4,6 @@ Every group must have a valid template. One unusable template stops the autoscal
 response without a node crashes the autoscaler. See docs/design/provider.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api import names

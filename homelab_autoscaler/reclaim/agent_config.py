@@ -4,8 +4,6 @@ Both are removed when the node has no process patterns. The node owns the Config
 node even while no manager is running. See docs/design/reclaim.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api import names
@@ -97,7 +95,7 @@ class AgentConfigWriter:
         try:
             existing = self._client.get(ConfigMap, name, self.namespace)
             self._client.delete(ConfigMap, name, self.namespace, uid=existing.uid)
-        except (NotFoundError, ConflictError):
+        except NotFoundError, ConflictError:
             return
         except ForbiddenError as error:
             _raise_if_admission_denial(error)

@@ -1,7 +1,5 @@
 """Finds out why a node has no ready reclaim agent. Without one, no program can trigger a reclaim."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 

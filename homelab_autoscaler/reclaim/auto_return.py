@@ -19,8 +19,6 @@ See docs/design/reclaim.md. The design follows the emergency reclaim documentati
 "Why the exit is Disabled, not Pending" and "User-facing re-enable flow".
 """
 
-from __future__ import annotations
-
 import json
 from contextlib import suppress
 from datetime import datetime, timedelta

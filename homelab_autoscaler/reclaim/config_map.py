@@ -5,8 +5,6 @@ prefix `comm:` or `argv:` selects only one of the two. The kernel truncates proc
 pattern without a prefix is only matched against the command line.
 """
 
-from __future__ import annotations
-
 import json
 from typing import TYPE_CHECKING, Final
 

@@ -10,8 +10,6 @@ owner's processes or another node. See docs/design/reclaim.md. The steps follow 
 https://github.com/finos/5-spot.
 """
 
-from __future__ import annotations
-
 import threading
 from contextlib import contextmanager
 from dataclasses import dataclass

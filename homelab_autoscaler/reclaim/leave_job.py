@@ -6,8 +6,6 @@ Job. There are up to three attempts, one minute apart. Each attempt is a new Job
 annotation of the NodeReclaim before it starts.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final

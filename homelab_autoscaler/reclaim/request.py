@@ -1,7 +1,5 @@
 """The manager's writes to the reclaim request annotations on a node."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
@@ -45,7 +43,7 @@ def clear_request(client: Client, node: CoreNode) -> None:
     removals = [{"op": "remove", "path": _json_pointer(key)} for key in present]
     try:
         client.patch(CoreNode, node.name, namespace=None, patch=JsonPatch([*preconditions, *removals]))
-    except (PatchTestError, NotFoundError):
+    except PatchTestError, NotFoundError:
         return
 
 

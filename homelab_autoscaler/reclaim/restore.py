@@ -9,8 +9,6 @@ grace period is written first, because the next reconcile of the slot could othe
 owner is using it.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """Runs the steps of a reclaim so that one failing step does not hold up the others. See docs/design/reclaim.md."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final

@@ -4,8 +4,6 @@
 used for all waits and durations inside the process.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from datetime import UTC, datetime

@@ -4,8 +4,6 @@ Python cannot interrupt a thread. Instead, the API client checks the deadline be
 request's timeout to the remaining time. Code with a long loop should call `check` itself.
 """
 
-from __future__ import annotations
-
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Self
 

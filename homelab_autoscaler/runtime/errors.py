@@ -19,8 +19,6 @@ classes: admission denials, which can have any code, failed JSON patch tests, an
 | 429, any other 5xx (including an unreachable webhook), no response | no |
 """
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """Named checks for the `/healthz` and `/readyz` endpoints."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Keeps a failure for one object from failing an answer that covers many objects."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 import structlog

@@ -1,7 +1,5 @@
 """Prometheus metrics with the names that controller-runtime and client-go use, so existing dashboards work."""
 
-from __future__ import annotations
-
 import math
 from typing import TYPE_CHECKING
 

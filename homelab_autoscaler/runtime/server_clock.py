@@ -5,8 +5,6 @@ wrong, for example on a board without a real-time clock, and every Job would the
 The operator therefore uses the server's time whenever it reads or writes timestamps on objects.
 """
 
-from __future__ import annotations
-
 import threading
 from datetime import datetime, timedelta
 from email.utils import parsedate_to_datetime
@@ -30,7 +28,7 @@ def parse_http_date(text: str) -> datetime | None:
     """Parse the date in an HTTP header. Return None if it is invalid, has no time zone or has an implausible year."""
     try:
         parsed = parsedate_to_datetime(text[:MAX_SCALAR_LENGTH])
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
     return parsed if parsed.tzinfo is not None and _MIN_YEAR <= parsed.year <= _MAX_YEAR else None
 

@@ -1,7 +1,5 @@
 """The stop signal, which plays the role of a cancellable context in Go."""
 
-from __future__ import annotations
-
 import threading
 import weakref
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Evaluates a ScheduledMachine's schedule at a given time, and caches the results."""
 
-from __future__ import annotations
-
 import threading
 from collections import OrderedDict
 from dataclasses import dataclass, replace

@@ -7,8 +7,6 @@
 The limits count from timestamps that are stored in objects, so a manager restart or outage does not move a deadline.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final

@@ -7,8 +7,6 @@ the error prevents.
 This module also parses and formats the override annotation, which forces a schedule open or closed until a given time.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, timedelta
@@ -169,7 +167,7 @@ def _parse_override_value(text: str) -> ScheduleOverride | None:
         return None
     try:
         return ScheduleOverride(datetime.fromisoformat(match[1]).astimezone(UTC), open=match[2] == "on")
-    except (ValueError, OverflowError):  # The date does not exist, or is out of range in UTC.
+    except ValueError, OverflowError:  # The date does not exist, or is out of range in UTC.
         return None
 
 

@@ -5,8 +5,6 @@ field. Schedule providers are untrusted, are read only by watch, and are never w
 See docs/integrations/schedule-providers.md.
 """
 
-from __future__ import annotations
-
 import threading
 from dataclasses import dataclass
 from functools import cache, partial

@@ -4,8 +4,6 @@ If several ScheduledMachines refer to one slot, the oldest one that is not being
 ScheduledMachine can be claimed at any time.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """Combines the evaluated schedule and the observed machine into the snapshot that one reconcile works on."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING

@@ -7,8 +7,6 @@ Three properties of `ScheduleState` have similar names. `in_window` means that t
 `in_effect` means that the schedule is enabled and the kill switch is off. `is_open` means both.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 

@@ -7,8 +7,6 @@ The phases come from the finos/5-spot project, with additional transitions so th
 docs/design/schedules.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final

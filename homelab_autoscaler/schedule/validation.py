@@ -4,8 +4,6 @@ Values that become labels, annotations or taints are checked against the Kuberne
 reported before the machine is created. The `parser` module validates the schedule and durations.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from enum import StrEnum

@@ -6,12 +6,10 @@ minute that it repeats is open twice. A window that crosses midnight belongs to 
 All functions are pure and take timezone-aware datetimes.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, time, timedelta
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.util.time_zones import next_offset_change, to_utc_second, utc_offset
 
@@ -23,11 +21,11 @@ if TYPE_CHECKING:
 
 MINUTES_PER_DAY: Final = 1440
 """Minutes in a wall-clock day."""
-MinuteRange: TypeAlias = tuple[int, int]
+type MinuteRange = tuple[int, int]
 """A half-open range [start, end) of minutes within a local day."""
-_Day: TypeAlias = tuple[MinuteRange, ...]
+type _Day = tuple[MinuteRange, ...]
 """The open minutes of one day."""
-_Week: TypeAlias = tuple[_Day, ...]
+type _Week = tuple[_Day, ...]
 """The open minutes of each weekday, starting with Monday."""
 LEAP_YEAR: Final = 2000
 """Yearly dates are stored as days of this year, which has a 29 February."""

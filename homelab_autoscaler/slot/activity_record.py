@@ -1,7 +1,5 @@
 """The answers of a slot's activity check. `lifecycle/rules/activity.py` decides what they mean for a power-off."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from homelab_api import names

@@ -1,7 +1,5 @@
 """The addresses that the administrator allows the operator to probe."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from ipaddress import IPv4Network, IPv6Network, ip_network

@@ -4,8 +4,6 @@ The scalar parsers return None for an invalid value. Valid results are safe for 
 are far from the limits of `datetime`, and numbers are finite and bounded.
 """
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address

@@ -5,8 +5,6 @@ record names the claim that the startup is for. The machine then has a *pending 
 claim, its finalizer and its Job. See docs/design/boots.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 

@@ -4,8 +4,6 @@ The CRDs and an admission policy reject invalid and reserved entries, but a stor
 are skipped, because a patch that the API server rejects would fail the machine's startup.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """The graph of `spec.dependsOn`. A *dependent* lists its *hosts* there. `lifecycle/rules/hosts.py` has the rules."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 

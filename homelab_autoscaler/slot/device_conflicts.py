@@ -5,13 +5,11 @@ keeps it, so editing an old slot cannot take a device from a newer one. Otherwis
 docs/design/power-drivers.md#one-slot-per-device.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections import defaultdict
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from pydantic import OnErrorOmit
 
@@ -28,7 +26,7 @@ if TYPE_CHECKING:
 
 INDEX_POWER_DEVICE: Final = "power-device"
 """Index of slots by the devices that their drivers switch."""
-SlotsByDevice: TypeAlias = "Callable[[str], Iterable[Node]]"
+type SlotsByDevice = Callable[[str], Iterable[Node]]
 """Returns the slots that have a key in `INDEX_POWER_DEVICE`."""
 _NO_CREATION_TIME: Final = datetime.min.replace(tzinfo=UTC)
 

@@ -1,7 +1,5 @@
 """What to expect of a Node before its machine is on. Cluster Autoscaler's templates and wake on demand share it."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names

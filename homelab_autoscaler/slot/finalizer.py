@@ -1,7 +1,5 @@
 """The slot's finalizer, which keeps a deleted slot until its Jobs, Node and claims are cleaned up."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api import names

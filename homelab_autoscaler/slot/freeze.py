@@ -7,8 +7,6 @@ is also frozen while its Group has a setting that only a newer version of the op
 `lifecycle/rules/pause.py` pauses the timers of claims during a freeze. See docs/design/state-machine.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from enum import StrEnum

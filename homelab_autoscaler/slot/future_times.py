@@ -1,7 +1,5 @@
 """Recognizes the times that were stored while the cluster's clock was ahead. See docs/design/crash-safety.md."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import Any, Final
 

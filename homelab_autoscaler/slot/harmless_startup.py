@@ -1,7 +1,5 @@
 """Decides whether a machine may get a power-on command although it may still be running."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.driver_catalog import TWO_WAY_DRIVERS

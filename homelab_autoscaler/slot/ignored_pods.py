@@ -1,7 +1,5 @@
 """Recognizes the pods for which wake on demand does not keep a machine on. See docs/guides/wake-on-demand.md."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:

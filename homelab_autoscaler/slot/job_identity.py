@@ -7,8 +7,6 @@ operator.
 All code that looks for a slot's Jobs must use this module.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 

@@ -3,8 +3,6 @@
 The operator does not act on them. It would mistake their status for its own, and power off a running machine.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names

@@ -8,8 +8,6 @@ lock's owner, so it no longer applies after another tool acquires the lock.
 An unreadable lock is still respected, because its writer meant to keep others out. See docs/design/state-machine.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import timedelta
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """The names and addresses of a standalone machine."""
 
-from __future__ import annotations
-
 import socket
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import TYPE_CHECKING
@@ -17,7 +15,7 @@ def parse_ip(host: str) -> IPv4Address | IPv6Address | None:
     """Return the IP address that a connection to `host` uses, or None for a name. "10.21" is short for 10.0.0.21."""
     try:
         address = ip_address(host.strip("[]") if ":" in host or " " in host else socket.inet_aton(host))
-    except (ValueError, OSError):
+    except ValueError, OSError:
         return None
     return (address.ipv4_mapped or address) if isinstance(address, IPv6Address) else address
 

@@ -1,7 +1,5 @@
 """A machine's hardware IDs. `lifecycle/observation/identity.py` has the rules that use them."""
 
-from __future__ import annotations
-
 import re
 import uuid
 from dataclasses import dataclass

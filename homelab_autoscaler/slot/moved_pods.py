@@ -5,13 +5,11 @@ wrong. That pod then keeps its machine on, so that the release and the wake do n
 If a release is given up, the workloads that did not leave are stored instead.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.slot.record import Flag, Text, Time  # noqa: TC001 - pydantic reads the field types
+from homelab_autoscaler.slot.record import Flag, Text, Time
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

@@ -4,8 +4,6 @@ There are two levels. `reason` applies to changes and shutdowns. `removal_reason
 cluster without a power command: in a reclaim, and in the Cluster API backend. See docs/design/node-protection.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING, Final

@@ -1,7 +1,5 @@
 """Separates the slots of nodes from standalone machines, for the features that scale a pool."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:

@@ -1,7 +1,5 @@
 """The record of a pause of a claim's timers. `lifecycle/rules/pause.py` has the rules that change it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Self
 

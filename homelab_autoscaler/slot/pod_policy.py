@@ -4,8 +4,6 @@ This keeps a user who can edit a slot from gaining the operator's own permission
 policy. The operator checks it again before building a Job, for slots that the webhook did not see.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING, Final

@@ -4,8 +4,6 @@ The UPS controller stores the state in the Group's status, and everything else r
 docs/use-cases/power-cut.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final

@@ -1,7 +1,5 @@
 """The record of the last power-off command for the machine's current boot. See docs/design/boots.md."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from enum import StrEnum

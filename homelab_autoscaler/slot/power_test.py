@@ -3,8 +3,6 @@
 It has a time limit, so the machine returns to its previous state even if the command is interrupted.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from dataclasses import dataclass

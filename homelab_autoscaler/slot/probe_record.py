@@ -1,7 +1,5 @@
 """The record of a slot's probes. `lifecycle/probes.py` has the rules that change it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final, NamedTuple

@@ -3,8 +3,6 @@
 Responses are untrusted, so no message contains any part of one except the HTTP status.
 """
 
-from __future__ import annotations
-
 import socket
 import ssl
 import threading

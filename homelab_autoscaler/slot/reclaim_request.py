@@ -8,8 +8,6 @@ because the machine's clock may be wrong by years. A request is pending until th
 The annotations are compatible with https://github.com/finos/5-spot. See docs/design/reclaim.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime
 from typing import TYPE_CHECKING, Final

@@ -7,13 +7,11 @@ Values are validated when they are read, and not when a record is built. A recor
 other objects, and an odd value there must not make a reconcile fail.
 """
 
-from __future__ import annotations
-
 import pkgutil
 from datetime import datetime, timedelta
 from functools import cache
 from importlib import import_module
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Self, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Self
 
 import orjson
 from pydantic import BeforeValidator, ConfigDict, PlainSerializer, StrictBool, TypeAdapter, ValidationError
@@ -37,14 +35,12 @@ def _parsed_by(read: Callable[[object], object]) -> BeforeValidator:
 
 
 # The types for the fields of a record. Unlike the plain types, they are bounded and safe for arithmetic.
-Time: TypeAlias = Annotated[datetime, _parsed_by(annotation_values.read_time), PlainSerializer(format_time)]
-Duration: TypeAlias = Annotated[
-    timedelta, _parsed_by(annotation_values.read_duration), PlainSerializer(format_duration)
-]
-Count: TypeAlias = Annotated[int, _parsed_by(annotation_values.read_count)]
-Text: TypeAlias = Annotated[str, _parsed_by(annotation_values.read_text)]
-Name: TypeAlias = Annotated[str, _parsed_by(annotation_values.read_name)]
-Flag: TypeAlias = StrictBool
+Time = Annotated[datetime, _parsed_by(annotation_values.read_time), PlainSerializer(format_time)]
+Duration = Annotated[timedelta, _parsed_by(annotation_values.read_duration), PlainSerializer(format_duration)]
+Count = Annotated[int, _parsed_by(annotation_values.read_count)]
+Text = Annotated[str, _parsed_by(annotation_values.read_text)]
+Name = Annotated[str, _parsed_by(annotation_values.read_name)]
+Flag = StrictBool
 
 
 class Record:

@@ -7,15 +7,13 @@ cannot request a reclaim or mark a control plane, even without the admission pol
 See docs/design/remembered-nodes.md.
 """
 
-from __future__ import annotations
-
 import re
 import zlib
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from enum import StrEnum
 from functools import lru_cache
-from typing import TYPE_CHECKING, Final, NamedTuple, Self, TypeVar
+from typing import TYPE_CHECKING, Final, NamedTuple, Self
 
 import orjson
 
@@ -39,7 +37,6 @@ _MAX_RESOURCES: Final = 32
 _MAX_DRIVERS: Final = 16
 _MAX_FEATURE_BYTES: Final = 8 * 1024
 """The limit for each of `running_labels` and `missing`."""
-V = TypeVar("V")
 
 FEATURE_WAIT: Final = timedelta(minutes=10)
 """How long a ready node may take to get its devices and labels. NVIDIA's GPU Operator needs three to five minutes."""
@@ -339,7 +336,7 @@ def describe_keys(keys: list[str], count: int) -> str:
     return ", ".join(listed) + (f" and {count - len(listed)} more" if count > len(listed) else "")
 
 
-def _limit_features(entries: Mapping[str, V]) -> dict[str, V]:
+def _limit_features[V](entries: Mapping[str, V]) -> dict[str, V]:
     """Keep the entries that fit. Labels are dropped first, beginning with the hundreds that describe the CPU."""
     room, kept = _MAX_FEATURE_BYTES, {}
     for key in sorted(entries, key=lambda key: (key.startswith(LABEL), "cpu" in key, key)):

@@ -3,8 +3,6 @@
 They are in an annotation, because GitOps tools would revert a field of the spec.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import TYPE_CHECKING, Annotated, Final

@@ -1,7 +1,5 @@
 """The record of the rollouts that need a machine. `demand/rollout/plan.py` has the rules that change it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from homelab_api import names

@@ -7,8 +7,6 @@ The "requester" of a shutdown is its claim, or the slot itself if there is no cl
 name of a shutdown Job unique: `<slot>-shutdown-<sequence>`. "Flapping" means too many shutdowns in a short time.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING

@@ -6,8 +6,6 @@ webhook rejects conflicts between a slot and its Group. The check runs again bef
 webhook did not see.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names

@@ -1,7 +1,5 @@
 """Matches tolerations against taints, and recognizes the pods that a drain cannot keep off a node."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api import names

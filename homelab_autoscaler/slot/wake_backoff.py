@@ -1,11 +1,9 @@
 """The record of the boots and drains that pods have wasted. `demand/backoff.py` has the rules for the boots."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Final
 
 from pydantic import Field
 
@@ -17,7 +15,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
 TEMPLATE_KEY: Final = re.compile(r"\A[-a-z0-9]{1,63}/(\*|[0-9a-f]{1,16})\Z")
-_TemplateKey: TypeAlias = Annotated[str, Field(pattern=TEMPLATE_KEY)]
+_TemplateKey = Annotated[str, Field(pattern=TEMPLATE_KEY)]
 _DELETED: Final = (
     "were deleted during the boot. Make their scaler's cooldown (KEDA cooldownPeriod, Sablier sessionDuration) longer "
     "than the boot and the image pull"

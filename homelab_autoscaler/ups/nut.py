@@ -3,8 +3,6 @@
 Replies are untrusted, and a server can repeat a password, so no message contains any part of a reply.
 """
 
-from __future__ import annotations
-
 import re
 import socket
 import time

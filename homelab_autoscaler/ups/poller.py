@@ -1,7 +1,5 @@
 """Polls each UPS in a thread of its own, so that a slow server delays neither a reconcile nor another UPS."""
 
-from __future__ import annotations
-
 import threading
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """The state of a UPS, and the interface for reading it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING, Protocol

@@ -1,7 +1,5 @@
 """The conditions and events that report a pool's UPS on its Group."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from homelab_api.conditions import new_condition

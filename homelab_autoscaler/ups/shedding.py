@@ -1,7 +1,5 @@
 """Decides which claims are shed. See docs/use-cases/power-cut.md."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import ClaimPhase, UpsState

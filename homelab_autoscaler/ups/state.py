@@ -1,7 +1,5 @@
 """The state machine of a pool's UPS, as pure functions. See docs/use-cases/power-cut.md."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final

@@ -1,7 +1,5 @@
 """Combines nested mappings."""
 
-from __future__ import annotations
-
 from typing import Any
 
 

@@ -1,7 +1,5 @@
 """Passes a private key to the `ssl` module, which loads keys only from paths, without writing it to disk."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from typing import TYPE_CHECKING

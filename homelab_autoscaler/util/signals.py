@@ -1,7 +1,5 @@
 """Handles the signals that ask a process to terminate."""
 
-from __future__ import annotations
-
 import signal
 import socket
 import threading

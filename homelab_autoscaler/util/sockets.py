@@ -1,7 +1,5 @@
 """Time limits for blocking network calls."""
 
-from __future__ import annotations
-
 import socket
 import threading
 import time

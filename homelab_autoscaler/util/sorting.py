@@ -1,7 +1,5 @@
 """The order in which names are listed for people."""
 
-from __future__ import annotations
-
 import re
 
 

@@ -4,8 +4,6 @@ Time zone rules change several times a year. With bundled data, managers of the 
 `homelab-autoscaler version` prints the release in use.
 """
 
-from __future__ import annotations
-
 import math
 from datetime import UTC, datetime, timedelta, tzinfo
 from functools import cache

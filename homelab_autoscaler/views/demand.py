@@ -1,7 +1,5 @@
 """Shows what wake on demand has stored on pools, slots and claims. It reads no pods."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import sanitize_message

@@ -1,7 +1,5 @@
 """Builds the detail view of one machine."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import replace
 from functools import lru_cache

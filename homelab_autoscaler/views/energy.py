@@ -7,8 +7,6 @@ of a period. "Manager outages" are the times in which the operator was not runni
 Unknown values are None, never 0. Cost uses the pool's current price. See docs/guides/energy.md.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import dataclass
 from datetime import timedelta

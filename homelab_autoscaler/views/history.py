@@ -1,7 +1,5 @@
 """Derives a timeline, transitions and boots from the history in a slot's status."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from itertools import zip_longest
 from typing import Final

@@ -1,10 +1,8 @@
 """Groups the objects of a `PoolSnapshot` by slot, iterating over each kind only once."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_autoscaler.lifecycle.observation.slot_objects import recorded_node_name
@@ -29,8 +27,6 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.views.snapshot import PoolSnapshot
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -161,7 +157,7 @@ def find_machine(snapshot: PoolSnapshot, namespace: str, name: str) -> MachineOb
     return next(machine for machine in group_by_slot(narrowed) if machine.slot is slot)
 
 
-def _index_by(objects: Iterable[T], keys: Callable[[T], Iterable[str]]) -> dict[str, list[T]]:
+def _index_by[T](objects: Iterable[T], keys: Callable[[T], Iterable[str]]) -> dict[str, list[T]]:
     index = defaultdict(list)
     for entry in objects:
         for key in keys(entry):

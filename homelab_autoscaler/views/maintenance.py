@@ -1,7 +1,5 @@
 """Shows a machine's running or next maintenance wake."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.claim.sources import MAINTENANCE, current_sources

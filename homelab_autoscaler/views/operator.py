@@ -1,7 +1,5 @@
 """Uses the leader Lease to check whether the operator is running. Every authenticated user may list that Lease."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 

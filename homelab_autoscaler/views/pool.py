@@ -1,10 +1,8 @@
 """Builds the overview of all machines, with totals per pool."""
 
-from __future__ import annotations
-
 import time
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import MachineCondition, ScheduledMachine
@@ -34,8 +32,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.views.snapshot import PoolSnapshot
-
-R = TypeVar("R")
 
 
 class _CachedReport(NamedTuple):
@@ -109,7 +105,7 @@ class PoolReporter:
         return _CachedReport(version, machine_report(machine, energy, self._schedule_cache, self._settings), energy)
 
 
-def _build_or_report(obj: KubeObject, build: Callable[[], R], problems: list[Problem]) -> R | None:
+def _build_or_report[R](obj: KubeObject, build: Callable[[], R], problems: list[Problem]) -> R | None:
     """Return the report of one object. If building it fails, add a problem and return None."""
     report = None
     with SkipOnError(obj, "the overview"):

@@ -3,8 +3,6 @@
 A kind is *not read* if the snapshot lacks it. Values that depend on such a kind are reported as None.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 

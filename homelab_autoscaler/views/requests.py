@@ -1,7 +1,5 @@
 """Describes a machine's requests, and what delays its power-off, for users."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import sanitize_message

@@ -1,7 +1,5 @@
 """Summarizes a slot in one row: its status, the reason that the operator has stored for it, and its mode."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 

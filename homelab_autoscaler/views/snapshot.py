@@ -1,10 +1,8 @@
 """Reads the objects that views such as `status` show, either from the API server or from informer caches."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
@@ -15,7 +13,6 @@ from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Cache, Client, Clock
 
-T = TypeVar("T", bound=KubeObject)
 SNAPSHOT_KINDS: tuple[type[KubeObject], ...] = (
     Node,
     Group,
@@ -81,7 +78,7 @@ def read_pool_snapshot(client: Client, namespace: str | None, clock: Clock | Non
     """
     unread: set[type[KubeObject]] = {NodeReclaim}
 
-    def list_if_permitted(kind: type[T], scope: str | None) -> tuple[T, ...]:
+    def list_if_permitted[T: KubeObject](kind: type[T], scope: str | None) -> tuple[T, ...]:
         try:
             return tuple(client.list(kind, scope).items)
         except ForbiddenError:
@@ -123,7 +120,7 @@ def snapshot_from_cache(cache: Cache, now: datetime) -> PoolSnapshot:
     """Build a snapshot from informer caches. Kinds that are not watched or not yet synced are listed in `unread`."""
     synced = {informer.kind for informer in cache.informers() if informer.has_synced()}
 
-    def list_cached(kind: type[T]) -> tuple[T, ...]:
+    def list_cached[T: KubeObject](kind: type[T]) -> tuple[T, ...]:
         return tuple(cache.lister(kind).list()) if kind in synced else ()
 
     return PoolSnapshot(
@@ -140,7 +137,7 @@ def snapshot_from_cache(cache: Cache, now: datetime) -> PoolSnapshot:
     ).without_lookups()
 
 
-def list_if_served(client: Client, kind: type[T], namespace: str | None) -> tuple[T, ...]:
+def list_if_served[T: KubeObject](client: Client, kind: type[T], namespace: str | None) -> tuple[T, ...]:
     """List the objects of a kind, or return an empty tuple if the API server does not serve that kind."""
     try:
         return tuple(client.list(kind, namespace).items)

@@ -1,7 +1,5 @@
 """Builds the sentences and suggested commands that all explanations use."""
 
-from __future__ import annotations
-
 import shlex
 from dataclasses import dataclass
 from typing import TYPE_CHECKING

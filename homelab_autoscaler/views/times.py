@@ -1,7 +1,5 @@
 """Formats times, durations and schedule changes as English phrases."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Shows the state of a pool's UPS, which the operator stores in the Group's status."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import sanitize_message

@@ -1,7 +1,5 @@
 """The table of the JSON API's endpoints, and the OpenAPI description that is generated from it."""
 
-from __future__ import annotations
-
 import json
 import re
 from functools import cache

@@ -1,7 +1,5 @@
 """The events that this process recorded recently, so that the web UI needs no permission to list Events."""
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Connects the URLs of the pages and of the JSON API to the code that builds their responses."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial

@@ -3,8 +3,6 @@
 A notice is the result of an action. It is kept in the session between the POST request and the page that follows.
 """
 
-from __future__ import annotations
-
 import json
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, NamedTuple

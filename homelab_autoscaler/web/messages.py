@@ -4,8 +4,6 @@ Messages are plain text, because conditions, events and the CLI share them. This
 the commands in them. It writes each time in UTC, and web-ui.js converts it to the browser's time zone.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from datetime import datetime

@@ -5,8 +5,6 @@ their own overview, because permissions decide which machines and buttons it has
 handlers exist only while a client has an event stream open.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import secrets

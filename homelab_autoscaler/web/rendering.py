@@ -4,8 +4,6 @@ All values are escaped. A timeline is an SVG bar of a machine's display statuses
 now. A span is one period that the machine spent in one status.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from functools import cache

@@ -2,8 +2,6 @@
 
 # ruff: noqa: PLC0415 - templates and views are imported on the first request, to save memory if the UI is never opened
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from importlib.resources import files
@@ -11,7 +9,6 @@ from typing import TYPE_CHECKING, Final
 
 from aiohttp import web
 
-from homelab_autoscaler.views.base import pause_garbage_collection
 from homelab_autoscaler.web.urls import API, DASHBOARD, STATIC
 
 if TYPE_CHECKING:
@@ -56,8 +53,7 @@ class WebUI:
     def _load_handlers(self) -> Handlers:
         with self._lock:
             if self._handlers is None:
-                with pause_garbage_collection():  # On import, pydantic reads the docstrings in `controls.bodies`.
-                    from homelab_autoscaler.web.handlers import Handlers
+                from homelab_autoscaler.web.handlers import Handlers
 
                 self._handlers = Handlers(self._source, self._flags)
             return self._handlers

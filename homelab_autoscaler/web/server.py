@@ -1,7 +1,5 @@
 """The HTTP server of the web UI, with access control, security headers, ETags and TLS."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from dataclasses import dataclass

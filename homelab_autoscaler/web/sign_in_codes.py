@@ -4,8 +4,6 @@ The command encrypts the token with a random code, and adds it to the web UI's S
 The operator removes the entry when a browser presents the code. See docs/security/threat-model.md.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """The data source of the web UI: the caches of the operator, or those of the `dashboard` command."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, Protocol

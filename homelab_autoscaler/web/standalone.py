@@ -3,8 +3,6 @@
 It shows the objects and Kubernetes Events that the kubeconfig's user may list.
 """
 
-from __future__ import annotations
-
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
@@ -45,7 +43,7 @@ def standalone_source(client: Client, namespace: str | None, clock: Clock, setti
         try:
             # List one object to find out whether the user may list this kind.
             listing.list(resource_version="", limit=1, continue_token="")
-        except (ForbiddenError, KindNotServedError):
+        except ForbiddenError, KindNotServedError:
             if kind is Node:  # The slot resource. `CoreNode` is the Kubernetes Node.
                 raise
             left_out.append(kind.resource.group_resource)

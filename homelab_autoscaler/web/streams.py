@@ -1,13 +1,11 @@
 """Server-sent events. Each event is encoded once and sent to all clients of its topic."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import threading
 from collections import deque
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final, Generic, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from aiohttp import web
 
@@ -16,7 +14,6 @@ from homelab_autoscaler.web.auth import current_user, is_authorized
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-T = TypeVar("T")
 
 MAX_STREAMS: Final = 32
 """Half of the server's connections, so that open event streams leave enough of them for page loads."""
@@ -44,7 +41,7 @@ RELOAD: Final = encode_event("reload", "reload")
 """The last event for a client that has fallen behind or may no longer read anything. It ends the stream."""
 
 
-class EventStreams(Generic[T]):
+class EventStreams[T]:
     """The open event streams of one server.
 
     Args:

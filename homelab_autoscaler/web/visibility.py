@@ -1,10 +1,8 @@
 """Restricts the data to the namespaces that a user may read. Every page and response starts here."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import KubeObject, abbreviate
@@ -16,7 +14,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.web.events import RecentEvent
     from homelab_autoscaler.web.source import DataSource
 
-T = TypeVar("T", bound=KubeObject)
 _ASK_FOR_ACCESS: Final = "Ask an administrator to bind the ClusterRole homelab-autoscaler-viewer to you"
 
 
@@ -99,7 +96,7 @@ def quote_name(name: str) -> str:
 
 
 def _restrict(snapshot: PoolSnapshot, namespaces: frozenset[str]) -> PoolSnapshot:
-    def readable(objects: tuple[T, ...]) -> tuple[T, ...]:
+    def readable[T: KubeObject](objects: tuple[T, ...]) -> tuple[T, ...]:
         return tuple(obj for obj in objects if obj.namespace in namespaces)
 
     return replace(

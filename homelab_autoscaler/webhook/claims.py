@@ -1,7 +1,5 @@
 """Validates NodeClaims on creation."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.meta import format_time

@@ -5,8 +5,6 @@ a claim. A request that fails validation against the caches is therefore validat
 result is final.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final

@@ -4,8 +4,6 @@ A mutating webhook could add them itself, but would let the operator's token rew
 denies, because Kubernetes does not retry a denied removal. See docs/design/remembered-nodes.md.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 

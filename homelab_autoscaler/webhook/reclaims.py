@@ -1,7 +1,5 @@
 """Validates NodeReclaims on creation."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import NodeReclaim

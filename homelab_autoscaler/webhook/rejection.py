@@ -1,7 +1,5 @@
 """Builds the admission response for a request with invalid fields."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.runtime.webhook import Decision

@@ -1,7 +1,5 @@
 """Validates ScheduledMachines and TimeBasedSpotSchedules with the same rules that their controllers use."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from typing import TYPE_CHECKING

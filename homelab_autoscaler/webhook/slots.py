@@ -1,7 +1,5 @@
 """The validating webhooks for slots (Node) and pools (Group)."""
 
-from __future__ import annotations
-
 import re
 from functools import partial
 from typing import TYPE_CHECKING, Final

@@ -1,7 +1,5 @@
 """The webhook's checks for standalone machines. They resolve no names, so the controllers check addresses again."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.addresses import host_fix

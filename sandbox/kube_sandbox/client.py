@@ -4,8 +4,6 @@ The simulated components depend only on `ApiClient`, so they work both with the 
 a real kube-apiserver over HTTP.
 """
 
-from __future__ import annotations
-
 import base64
 import ssl
 import tempfile
@@ -13,7 +11,7 @@ from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Awaitable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeVar
+from typing import TYPE_CHECKING, Any, NoReturn, Self
 
 import aiohttp
 import orjson
@@ -29,7 +27,6 @@ JSON_PATCH = "application/json-patch+json"
 STRATEGIC_PATCH = "application/strategic-merge-patch+json"
 APPLY_PATCH = "application/apply-patch+yaml"
 
-T = TypeVar("T")
 Query = Mapping[str, str | int | bool | None]
 
 
@@ -37,7 +34,7 @@ class ConnectionLostError(ConnectionError):
     """No response arrived. The request may have been applied, so read the object to find out."""
 
 
-async def ignore_not_found(call: Awaitable[T]) -> T | None:
+async def ignore_not_found[T](call: Awaitable[T]) -> T | None:
     """Await an API call and return its result, or None if the server responds with 404."""
     try:
         return await call

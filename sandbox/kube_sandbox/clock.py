@@ -7,8 +7,6 @@ Only the cluster's own delays use these clocks, such as grace periods, TTLs and 
 as the `timeoutSeconds` of a watch, use real time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import heapq
 import itertools

@@ -1,7 +1,5 @@
 """Reads kubeconfig files and extracts the current context."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Self
 

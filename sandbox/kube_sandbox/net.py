@@ -1,7 +1,5 @@
 """Socket helpers: dual-stack listening, and reserving ports for programs that are started later."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import functools

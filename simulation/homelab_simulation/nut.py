@@ -4,8 +4,6 @@ It answers only the requests that the operator sends. A test compares its replie
 `python -m homelab_simulation.nut PORT` serves a UPS that stays on mains.
 """
 
-from __future__ import annotations
-
 import sys
 import threading
 from contextlib import suppress

@@ -6,8 +6,6 @@ as the sender. The module uses only the standard library so that it starts quick
 Exit codes: 0 if the machine confirmed the command, 1 if it did not, 2 for wrong usage.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys
@@ -39,7 +37,7 @@ def send_command(base: str, machine: str, command: str, sender: str) -> str:
     except urllib.error.HTTPError as error:
         try:
             text = json.load(error)["error"]
-        except (ValueError, KeyError):
+        except ValueError, KeyError:
             text = f"HTTP {error.code}"
         raise RuntimeError(text) from None
     except OSError as error:

@@ -1,7 +1,5 @@
 """Runs a control plane and simulated machines as a child process of the demo, a test or a benchmark."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import contextlib

@@ -1,7 +1,5 @@
 """A test cluster with simulated machines and a manual clock."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import TYPE_CHECKING
 

@@ -3,8 +3,6 @@
 Run: make bench BENCH=cli [ARGS="runs"]
 """
 
-from __future__ import annotations
-
 import statistics
 import subprocess
 import sys

@@ -4,8 +4,6 @@ Run: make bench BENCH=fleet [ARGS="slots ..."]. The default sizes are 100 and 1,
 the bars that apply to it. docs/reference/performance.md describes the method.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Run: make bench BENCH=home ARGS=--help. docs/reference/performance.md describes 
 The results do not depend on the speed of the computer.
 """
 
-from __future__ import annotations
-
 import argparse
 import gc
 import logging

@@ -3,8 +3,6 @@
 Run: make bench BENCH=pods
 """
 
-from __future__ import annotations
-
 import json
 import os
 import time

@@ -3,8 +3,6 @@
 Run: make bench BENCH=reclaim [ARGS="runs"]. Each run includes the real agent and the operator.
 """
 
-from __future__ import annotations
-
 import contextlib
 import io
 import json

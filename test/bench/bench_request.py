@@ -5,8 +5,6 @@ Run: make bench BENCH=request
 One case: make bench BENCH=request ARGS="--case=refused --setup=plugin-local"
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import logging

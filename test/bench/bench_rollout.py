@@ -4,8 +4,6 @@ The API server, the scheduler, the controller manager and Helm are real.
 Run: make bench BENCH=rollout
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

@@ -4,8 +4,6 @@ The API server, the scheduler, the controller manager and the probes' sockets ar
 each machine that is off. Kubelets and power devices are simulated. Run: make bench BENCH=standalone
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os
@@ -106,7 +104,7 @@ class Benchmark:
 
     async def _report_wakes(self, machines: Sequence[str]) -> None:
         cpu = self._cluster.cpu_seconds()
-        started, ready = zip(*await asyncio.gather(*map(self._wake, range(WAKES), machines)), strict=True)
+        started, ready = zip(*await asyncio.gather(*map(self._wake, range(WAKES), machines, strict=False)), strict=True)
         report(f"pod scheduled until Job unsuspended, {len(self._probed)} slots, longest", max(started), 2, "s")
         report(f"service answers until claim ready, {len(self._probed)} slots, longest", max(ready), 3, "s")
         print(f"medians: {percentile(started, 50):.2f} s and {percentile(ready, 50):.2f} s")

@@ -4,8 +4,6 @@ One pool uses wake on demand, and the simulated Cluster Autoscaler scales a seco
 are real. Run: make bench BENCH=wake
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

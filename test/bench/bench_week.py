@@ -4,8 +4,6 @@ Run: make bench BENCH=week [ARGS="seed ..."]. docs/reference/performance.md desc
 The results do not depend on the speed of the computer.
 """
 
-from __future__ import annotations
-
 import logging
 import random
 import sys

@@ -1,7 +1,5 @@
 """Fixtures that run the sandbox and the operator as processes and use them through kubectl and the CLI."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

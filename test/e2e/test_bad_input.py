@@ -1,7 +1,5 @@
 """Invalid input produces a clear message and leaves nothing half done."""
 
-from __future__ import annotations
-
 import socket
 
 import pytest

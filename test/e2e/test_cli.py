@@ -1,7 +1,5 @@
 """The CLI as kubectl users expect it: output formats, several names, `--wait`, completion and the kubectl plugin."""
 
-from __future__ import annotations
-
 import json
 import os
 import pty

@@ -1,7 +1,5 @@
 """The CLI finds pools and machines without `--namespace`."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The `doctor` and `power test` commands, and the commands in the power documentation."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

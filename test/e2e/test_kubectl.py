@@ -1,7 +1,5 @@
 """Everyday use of kubectl and the CLI against a running operator."""
 
-from __future__ import annotations
-
 import pytest
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]

@@ -1,7 +1,5 @@
 """Claiming a machine outside its schedule window."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """The `reclaim` and `return` commands for a Cluster API machine."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The `schedule` command: showing a schedule and overriding it."""
 
-from __future__ import annotations
-
 import json
 from datetime import UTC, datetime, time, timedelta
 

@@ -73,7 +73,7 @@ def mutate(target: Target, data: bytes, max_size: int, seed: int) -> bytes:
     try:
         if rng.random() < 0.5:
             return json.dumps(replace(json.loads(data)), ensure_ascii=False).encode()[:max_size]
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         pass
     return atheris.Mutate(data, max_size)
 

@@ -1,7 +1,5 @@
 """A stand-in for KEDA's HTTP add-on."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING

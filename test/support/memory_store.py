@@ -5,13 +5,11 @@ finalizers and deletion timestamps. Tests can inject errors before or after a wr
 listen for changes as a watch would.
 """
 
-from __future__ import annotations
-
 import itertools
 import threading
 import uuid
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING
 
 from homelab_api.meta import KubeObject, format_time
 from homelab_autoscaler.runtime.client.patch import MergePatch, merge
@@ -24,11 +22,9 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.client.patch import Patch
     from homelab_autoscaler.runtime.clock import Clock
 
-T = TypeVar("T", bound=KubeObject)
-
 
 @dataclass(frozen=True, slots=True)
-class ListResult(Generic[T]):
+class ListResult[T: KubeObject]:
     """The result of a list request."""
 
     items: list[T]
@@ -73,12 +69,12 @@ class MemoryStore:
         self.writes: list[tuple[str, str]] = []
         self.listeners: list[Callable[[str, KubeObject], None]] = []
 
-    def get(self, kind: type[T], name: str, namespace: str | None = None) -> T:
+    def get[T: KubeObject](self, kind: type[T], name: str, namespace: str | None = None) -> T:
         """Return the object, or raise NotFoundError."""
         with self._inject_fault("get", kind), self._lock:
             return kind.from_json(self._find(kind, name, namespace))
 
-    def list(
+    def list[T: KubeObject](
         self,
         kind: type[T],
         namespace: str | None = None,
@@ -101,7 +97,7 @@ class MemoryStore:
                 found = [obj for obj in found if obj.metadata.labels.get(label) == value]
             return ListResult(found, str(self._last_version))
 
-    def create(self, obj: T) -> T:
+    def create[T: KubeObject](self, obj: T) -> T:
         """Create the object, or raise AlreadyExistsError."""
         with self._inject_fault("create", type(obj)), self._lock:
             key = (type(obj), obj.namespace, obj.name)
@@ -111,7 +107,7 @@ class MemoryStore:
             body["metadata"] |= {"uid": str(uuid.uuid4()), "creationTimestamp": self._time()}
             return self._store("create", type(obj), key, body)
 
-    def patch(
+    def patch[T: KubeObject](
         self, kind: type[T], name: str, namespace: str | None, patch: Patch, *, subresource: str | None = None
     ) -> T:
         """Apply a merge patch. The status is patched like any other field."""
@@ -126,7 +122,7 @@ class MemoryStore:
             assert isinstance(merged, dict)
             return self._store("patch", kind, (kind, namespace or "", name), merged)
 
-    def delete(
+    def delete[T: KubeObject](
         self,
         kind: type[T],
         name: str,
@@ -152,7 +148,7 @@ class MemoryStore:
 
     # The methods below bypass faults. Tests use them to act as another client.
 
-    def put(self, obj: T) -> T:
+    def put[T: KubeObject](self, obj: T) -> T:
         """Store the object unconditionally, adding a UID and a creation time if they are missing."""
         with self._lock:
             body = obj.to_json()
@@ -160,7 +156,7 @@ class MemoryStore:
             body["metadata"].setdefault("creationTimestamp", self._time())
             return self._store("put", type(obj), (type(obj), obj.namespace, obj.name), body)
 
-    def change(self, obj: T, patch: JsonObject) -> T:
+    def change[T: KubeObject](self, obj: T, patch: JsonObject) -> T:
         """Merge a patch into the stored object unconditionally."""
         with self._lock:
             key = (type(obj), obj.namespace, obj.name)
@@ -181,7 +177,7 @@ class MemoryStore:
         """The resourceVersion of the latest change."""
         return str(self._last_version)
 
-    def all(self, kind: type[T]) -> Sequence[T]:
+    def all[T: KubeObject](self, kind: type[T]) -> Sequence[T]:
         """Return all objects of a kind."""
         with self._lock:
             return [
@@ -203,7 +199,9 @@ class MemoryStore:
             raise NotFoundError(f'{kind.resource.group_resource} "{name}" not found', status=404)
         return body
 
-    def _store(self, verb: str, kind: type[T], key: tuple[type[KubeObject], str, str], body: JsonObject) -> T:
+    def _store[T: KubeObject](
+        self, verb: str, kind: type[T], key: tuple[type[KubeObject], str, str], body: JsonObject
+    ) -> T:
         self._last_version = next(self._versions)
         metadata = {**body["metadata"], "resourceVersion": str(self._last_version)}
         self._objects[key] = {**body, "metadata": metadata}

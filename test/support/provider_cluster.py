@@ -1,7 +1,5 @@
 """Runs the gRPC provider as the manager does, with a real client and informers against an API server."""
 
-from __future__ import annotations
-
 import threading
 from contextlib import contextmanager
 from typing import TYPE_CHECKING

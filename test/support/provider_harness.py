@@ -1,7 +1,5 @@
 """Runs a `ProviderServer` on a free loopback port, backed by a `MemoryStore`."""
 
-from __future__ import annotations
-
 import threading
 from contextlib import contextmanager
 from dataclasses import dataclass

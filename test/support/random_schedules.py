@@ -1,7 +1,5 @@
 """Random schedules and time zone transitions, with a naive reference implementation to compare against."""
 
-from __future__ import annotations
-
 import os
 from collections import defaultdict
 from dataclasses import dataclass

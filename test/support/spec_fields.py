@@ -1,7 +1,5 @@
 """The spec fields of our CRDs, and edge-case values to put into them."""
 
-from __future__ import annotations
-
 from functools import cache
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """Shared fixtures for unit tests: object builders, an in-memory store and a manual clock."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

@@ -1,10 +1,8 @@
 """Responses of the web UI and the JSON API, tested without a browser."""
 
-import gc
 import json
 import re
 import shlex
-import sys
 import threading
 from pathlib import Path
 from unittest.mock import Mock
@@ -22,7 +20,6 @@ from typer.testing import CliRunner
 from homelab_autoscaler.cli.commands import explain
 from homelab_autoscaler.cli.connection import connected
 from homelab_autoscaler.runtime import ApiError
-from homelab_autoscaler.views.base import pause_garbage_collection
 from homelab_autoscaler.views.operator import why_operator_stopped
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
@@ -92,41 +89,6 @@ def test_json_matches_its_schema_and_the_status_command(origin, homelab):
         with pytest.raises(HTTPError, match="404") as error:
             read_url(f"{origin}/{path}")
         error.value.close()
-
-
-CLI_THAT_LOGS_PARSING = """
-import gc, sys, threading
-from homelab_autoscaler.cli.__main__ import main
-
-def log_parsed_class(event, arguments):
-    # The main thread parses code before other threads start, which is safe.
-    if event == "compile" and threading.current_thread() is not threading.main_thread():
-        source, filename = arguments
-        if filename == "<unknown>" and b"class " in source:  # A call of ast.parse with the source of a class.
-            print(f"gc.isenabled={gc.isenabled()}", flush=True)
-
-sys.addaudithook(log_parsed_class)
-main()
-"""
-
-
-@pytest.mark.slow
-def test_first_requests_parse_classes_only_while_garbage_collection_is_paused(homelab, tmp_path):
-    command = [sys.executable, "-c", CLI_THAT_LOGS_PARSING, "dashboard", f"--kubeconfig={homelab.plane.kubeconfig}"]
-    with ChildProcesses(tmp_path) as children:
-        dashboard = children.start_command("dashboard", command)
-        origin = wait_for_origin(homelab, children, dashboard)
-        for path in ("summary", "schema", "openapi.json"):
-            read_url(f"{origin}/api/v1/{path}")
-    assert set(re.findall(r"gc.isenabled=(True|False)", dashboard.log.read_text())) == {"False"}
-
-
-def test_garbage_collection_resumes_when_the_outermost_pause_ends():
-    with pause_garbage_collection():
-        with pause_garbage_collection():
-            pass
-        assert not gc.isenabled()
-    assert gc.isenabled()
 
 
 def test_documented_homepage_snippet_finds_its_values(origin):

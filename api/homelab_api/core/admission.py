@@ -1,7 +1,5 @@
 """Partial model of admissionregistration.k8s.io/v1 ValidatingWebhookConfiguration."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from pydantic import Field

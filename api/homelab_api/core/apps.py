@@ -1,7 +1,5 @@
 """Partial model of apps/v1 Deployment. It is rarely needed, so `homelab_api.core` does not import it."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """Partial model of batch/v1 Job. Every power command runs as a Job."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """Partial model of core/v1 ConfigMap, used to configure the reclaim agent."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """Partial model of coordination.k8s.io/v1 Lease, used for kubelet heartbeats and leader election."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from pydantic import Field

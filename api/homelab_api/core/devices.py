@@ -3,8 +3,6 @@
 `homelab_autoscaler.demand.pod_fit.device_summaries` reads them and keeps a summary.
 """
 
-from __future__ import annotations
-
 from typing import ClassVar, Final
 
 from homelab_api.core.scheduling import Present

@@ -1,7 +1,5 @@
 """The Namespace kind."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from homelab_api.meta import KubeObject, ResourceInfo

@@ -1,7 +1,5 @@
 """Partial model of core/v1 Node. The class is called CoreNode because `Node` is this project's slot resource."""
 
-from __future__ import annotations
-
 from ipaddress import ip_address
 from typing import Annotated, ClassVar, Final
 

@@ -1,7 +1,5 @@
 """Partial model of core/v1 Pod, used to drain nodes and to inspect the pods of Jobs."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import TYPE_CHECKING, ClassVar
 

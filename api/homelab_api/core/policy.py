@@ -1,7 +1,5 @@
 """Partial model of policy/v1 PodDisruptionBudget."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, ClassVar
 
 from homelab_api.conditions import find_condition

@@ -3,8 +3,6 @@
 They are too large to cache for every pod. `homelab_autoscaler.demand.pod_fit.pods` reads them and keeps a summary.
 """
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """Partial model of core/v1 Secret, for the manager's certificates and the kubeconfigs of workload clusters."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 from typing import ClassVar

@@ -1,7 +1,5 @@
 """Partial models of the storage kinds, used to wait for volumes to detach and to find node-local storage."""
 
-from __future__ import annotations
-
 import re
 from typing import Annotated, ClassVar, Final
 

@@ -1,7 +1,5 @@
 """The project's CustomResourceDefinitions: names, printer columns and schema of each kind."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 

@@ -4,8 +4,6 @@ A structural schema cannot contain references, so nested models are inlined. Fie
 below the fields. They are parsed from the source code here, so that importing the types stays fast.
 """
 
-from __future__ import annotations
-
 import importlib
 import inspect
 import types

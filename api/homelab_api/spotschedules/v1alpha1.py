@@ -4,8 +4,6 @@ A schedule provider reports in `status.active` whether the ScheduledMachines tha
 See docs/integrations/schedule-providers.md.
 """
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from enum import StrEnum
 from typing import Annotated, ClassVar, Final

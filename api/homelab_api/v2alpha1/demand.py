@@ -1,7 +1,5 @@
 """The settings of wake on demand, which powers on a pool's machines for pending pods."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from enum import StrEnum
 from typing import Annotated, ClassVar, Final

@@ -6,12 +6,10 @@ which is not in any total yet. `PackedEnergy` is the compact form in which the o
 These values are only reported and never affect power operations. See docs/guides/energy.md.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Final, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Final, NamedTuple
 
 from pydantic import Field, PlainSerializer, PlainValidator
 
@@ -24,7 +22,7 @@ if TYPE_CHECKING:
 MAX_ENERGY_DAYS: Final = 31
 MAX_MANAGER_OUTAGES: Final = 32
 
-Count: TypeAlias = Annotated[int, Bounds(minimum=0)]
+Count = Annotated[int, Bounds(minimum=0)]
 
 
 class EnergySource(StrEnum):
@@ -241,7 +239,7 @@ def _read_energy(value: object) -> PackedEnergy | None:
 
 
 # The type of a slot's `status.energy`: an `EnergyRecord` in JSON, and a `PackedEnergy` in memory.
-SlotEnergy: TypeAlias = Annotated[
+SlotEnergy = Annotated[
     PackedEnergy | None,
     PlainValidator(_read_energy),
     PlainSerializer(PackedEnergy.to_json, return_type=Any, when_used="unless-none"),

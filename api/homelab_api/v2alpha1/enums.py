@@ -7,8 +7,6 @@ A condition type is written as `NAME = "Type", polarity, *problem_reasons`. The 
 attention. A condition with one of the problem reasons is a problem regardless of the polarity.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from homelab_api.conditions import ConditionType, Polarity

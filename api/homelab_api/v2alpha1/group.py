@@ -1,10 +1,8 @@
 """Group: a pool of similar machines. Cluster Autoscaler sees it as one node group."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from enum import StrEnum
-from typing import Annotated, ClassVar, TypeAlias
+from typing import Annotated, ClassVar
 
 from pydantic import Field
 
@@ -35,10 +33,10 @@ DEFAULT_READINESS_TAINTS = (
 )
 """Cilium's startup taint. Its documentation recommends both effects, and clusters use either one."""
 
-Taints: TypeAlias = Annotated[list[Taint], ListType("map", ("key", "effect")), Bounds(max_items=32)]
+Taints = Annotated[list[Taint], ListType("map", ("key", "effect")), Bounds(max_items=32)]
 """A list of taints with one entry per key and effect."""
 
-Size: TypeAlias = Annotated[int, Bounds(minimum=0, maximum=10000)]
+Size = Annotated[int, Bounds(minimum=0, maximum=10000)]
 
 
 class NodeTemplate(KubeModel):

@@ -1,7 +1,5 @@
 """The settings of maintenance wake, which boots machines that have been off for a long time."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Annotated
 

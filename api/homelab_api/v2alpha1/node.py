@@ -3,8 +3,6 @@
 A slot has no field for the desired power state. The machine stays on while an active NodeClaim exists for the slot.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Annotated, ClassVar, Final
 

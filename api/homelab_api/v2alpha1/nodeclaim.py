@@ -1,7 +1,5 @@
 """NodeClaim: a request for one machine to be on. See docs/design/claims.md."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Annotated, ClassVar, Final
 

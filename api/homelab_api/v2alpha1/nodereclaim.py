@@ -3,8 +3,6 @@
 The operator does not power a machine on or off while a NodeReclaim exists for its slot. See docs/design/reclaim.md.
 """
 
-from __future__ import annotations
-
 from typing import Annotated, ClassVar
 
 from pydantic import Field

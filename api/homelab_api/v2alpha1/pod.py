@@ -1,7 +1,5 @@
 """MinimalPodSpec: the restricted pod spec that users can supply for startup, shutdown and reclaim Jobs."""
 
-from __future__ import annotations
-
 from typing import Annotated, ClassVar, Final
 
 from pydantic import Field

@@ -8,8 +8,6 @@ The `rules` of each model are CEL validation rules for the CRD. In them, a two-w
 directly in `spec.power` to handle both startup and shutdown. A relay is a smart plug or PDU outlet.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import TYPE_CHECKING, Annotated, ClassVar, Final
 

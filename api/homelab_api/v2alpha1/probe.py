@@ -1,7 +1,5 @@
 """The probe of a standalone machine, which is a machine that is not a Kubernetes node."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Annotated, ClassVar
 

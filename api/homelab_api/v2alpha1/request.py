@@ -1,7 +1,5 @@
 """What keeps a machine on, as its status lists it. See docs/design/claims.md and docs/design/power-off.md."""
 
-from __future__ import annotations
-
 from typing import Annotated, Final
 
 from homelab_api.meta import KubeModel, Time

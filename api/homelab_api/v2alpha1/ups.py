@@ -1,15 +1,13 @@
 """The settings and state of the UPS that supplies a pool's machines."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from enum import StrEnum
-from typing import Annotated, Final, TypeAlias
+from typing import Annotated, Final
 
 from homelab_api.meta import Duration, KubeModel, Time
 from homelab_api.schema import Bounds, DnsSubdomain, max_duration, pattern_rule
 
-Percent: TypeAlias = Annotated[int, Bounds(minimum=0, maximum=100)]
+Percent = Annotated[int, Bounds(minimum=0, maximum=100)]
 
 _PORT: Final = "([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])"
 NUT_ADDRESS_PATTERN: Final = rf"([A-Za-z0-9][-A-Za-z0-9_.]*|\[[0-9A-Fa-f:.]+\])(:{_PORT})?"

@@ -3,8 +3,6 @@
 It uses argparse and the standard logging module instead of Typer and structlog, to keep its memory use low.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import logging

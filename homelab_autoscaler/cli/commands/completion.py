@@ -1,7 +1,5 @@
 """The `completion` command, and the entry points that shells and kubectl call to complete a command line."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import sys

@@ -1,7 +1,5 @@
 """The `dashboard` command, which serves the web UI on the user's computer."""
 
-from __future__ import annotations
-
 import threading
 from typing import Annotated, Final
 

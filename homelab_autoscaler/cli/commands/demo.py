@@ -3,10 +3,8 @@
 The scenarios are defined in the `homelab_simulation` package.
 """
 
-from __future__ import annotations
-
 from functools import partial
-from pathlib import Path  # noqa: TC003 - typer reads annotations at run time
+from pathlib import Path
 from typing import Annotated, Final
 
 import typer

@@ -1,14 +1,12 @@
 """The `doctor` command, which checks an installation and suggests fixes."""
 
-from __future__ import annotations
-
 import platform
 import sys
 from collections import Counter
 from contextlib import suppress
 from dataclasses import asdict, replace
 from functools import partial
-from pathlib import Path  # noqa: TC003 - Typer evaluates the annotations
+from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final
 
 import typer

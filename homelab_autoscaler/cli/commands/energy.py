@@ -1,7 +1,5 @@
 """The `energy` command, which reports uptime, kWh, cost and savings per machine, pool and claim."""
 
-from __future__ import annotations
-
 from dataclasses import asdict
 from enum import StrEnum
 from typing import TYPE_CHECKING, Annotated, Final

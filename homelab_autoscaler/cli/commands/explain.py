@@ -1,7 +1,5 @@
 """The `explain` command, which shows why a machine is on or off and what happens next."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated
 

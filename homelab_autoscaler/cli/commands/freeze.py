@@ -1,7 +1,5 @@
 """The `freeze` and `unfreeze` commands, which pause and resume all power operations of a pool."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Final
 

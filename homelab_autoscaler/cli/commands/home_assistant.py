@@ -1,11 +1,9 @@
 """The `home-assistant` command, which runs the Home Assistant bridge."""
 
-from __future__ import annotations
-
 import re
 import threading
 from contextlib import ExitStack
-from pathlib import Path  # noqa: TC003 - typer reads annotations at run time
+from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final
 
 import typer

@@ -1,9 +1,7 @@
 """The `init` command, which turns running nodes into a pool. Its steps are in `cli/init/`."""
 
-from __future__ import annotations
-
 import sys
-from pathlib import Path  # noqa: TC003 - typer reads the annotations
+from pathlib import Path
 from typing import Annotated
 
 import typer

@@ -3,15 +3,13 @@
 `with_settings_flags` adds one more flag for each setting, and their values arrive in `**settings`.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Annotated, Any, Final
 
 import typer
 
 from homelab_autoscaler.cli.app import single_command_app
-from homelab_autoscaler.cli.connection import ContextOption  # noqa: TC001 - typer reads annotations at run time
+from homelab_autoscaler.cli.connection import ContextOption
 from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.cli.help import ADVANCED_HEADING, CLUSTER_FLAGS_HEADING
 from homelab_autoscaler.cli.logs import LogLevel, configure_logs

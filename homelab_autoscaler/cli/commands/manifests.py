@@ -3,8 +3,6 @@
 Two of them print something else: `teardown` a shell script, and `startup-taints` flags for Cluster Autoscaler.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Annotated
 
 import typer

@@ -1,7 +1,5 @@
 """The commands `on`, `off` and `auto`, which set the mode of machines, and `run`."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from functools import partial

@@ -3,8 +3,6 @@
 The internal `power run` and `power probe` commands are the entry points of Jobs. `cli/__main__.py` dispatches them.
 """
 
-from __future__ import annotations
-
 import sys
 from functools import partial
 from typing import Annotated

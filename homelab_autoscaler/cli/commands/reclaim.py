@@ -1,7 +1,5 @@
 """The `reclaim` and `return` commands, which hand a machine to its owner and back to its pool."""
 
-from __future__ import annotations
-
 import sys
 from functools import partial
 from typing import TYPE_CHECKING, Annotated

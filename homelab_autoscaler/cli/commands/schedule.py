@@ -1,7 +1,5 @@
 """The `schedule` command, which shows a machine's schedule and can override it once."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Annotated, Final
 

@@ -1,7 +1,5 @@
 """The `status` command, which shows an overview of all pools and machines."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import asdict, replace
 from typing import TYPE_CHECKING, Annotated, Final

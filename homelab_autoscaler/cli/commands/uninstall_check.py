@@ -1,7 +1,5 @@
 """The `uninstall-check` command, which finds objects that still depend on the operator."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Annotated, Final
 
 import typer

@@ -1,7 +1,5 @@
 """The `ups` commands, which show the UPS of each pool and end a power cut while the UPS is unreachable."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Final
 

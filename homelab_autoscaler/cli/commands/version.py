@@ -1,7 +1,5 @@
 """The `version` command."""
 
-from __future__ import annotations
-
 import platform
 
 import typer

@@ -1,7 +1,5 @@
 """The `web-login` command, which signs a device in to the operator's web UI with a QR code."""
 
-from __future__ import annotations
-
 import io
 import re
 import secrets

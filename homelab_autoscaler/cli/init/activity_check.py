@@ -1,7 +1,5 @@
 """Works out a machine's `spec.activityCheck`. See docs/guides/activity-check.md."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING
 

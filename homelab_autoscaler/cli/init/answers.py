@@ -1,13 +1,11 @@
 """The user's input to `init`: the values of its flags, and prompts for whatever the flags leave open."""
 
-from __future__ import annotations
-
 import os
 import sys
 from contextlib import AbstractContextManager, redirect_stdout
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 import typer
 import yaml
@@ -31,7 +29,6 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.install.power_method import Operation
 
-T = TypeVar("T")
 PUBLIC_SECRET_KEYS: Final = frozenset({"username", "tokenId"})
 """Keys of a Secret that are not confidential. `--set` accepts them, and prompts show them."""
 _OPERATIONS: Final = ("startup", "shutdown")
@@ -68,7 +65,7 @@ class Terminal:
             answer: str = typer.prompt(question, default, hide_input=hidden, show_default=bool(default))
         return answer if hidden else answer.strip()
 
-    def ask_until_valid(self, question: str, accept: Callable[[str], T], default: str | None = None) -> T:
+    def ask_until_valid[T](self, question: str, accept: Callable[[str], T], default: str | None = None) -> T:
         """Return `accept(answer)`. Repeat the question while that raises UsageError."""
         while True:
             try:
@@ -85,7 +82,7 @@ class Terminal:
         # Even with `err=True`, a prompt writes a space to stdout, which would indent the YAML that follows.
         return redirect_stdout(sys.stderr if self.use_stderr else sys.stdout)
 
-    def retry(self, step: Callable[[], T]) -> T:
+    def retry[T](self, step: Callable[[], T]) -> T:
         """Return the result of `step`. After an error, let the user repeat the step instead of the whole command."""
         while True:
             try:
@@ -118,7 +115,7 @@ def convert(driver: str, name: str, text: str) -> Any:
         # The objects hold only text. This loader does not turn ON into a boolean, or 1 into a number.
         value = yaml.load(text, yaml.BaseLoader) if kind == "object" else text  # noqa: S506 - it builds no objects
         return TypeAdapter(python_type).validate_python(value)
-    except (ValidationError, yaml.YAMLError):
+    except ValidationError, yaml.YAMLError:
         raise UsageError(f'{driver}.{name} is "{text}", but must be {expected}') from None
 
 

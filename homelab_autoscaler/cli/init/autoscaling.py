@@ -1,7 +1,5 @@
 """The choice of what powers a pool's machines on for pending pods, and off when they are idle."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 

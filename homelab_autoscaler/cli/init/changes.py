@@ -1,10 +1,8 @@
 """The changes that `init` makes to pools and slots that are already in the cluster."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.init.ownership import LAST_APPLIED
@@ -16,11 +14,9 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.cli.init.installation import Installation
 
-T = TypeVar("T", Group, Node)
-
 
 @dataclass(frozen=True)
-class Change(Generic[T]):
+class Change[T: (Group, Node)]:
     """A merge patch for an object, and the result that the API server predicts."""
 
     current: T

@@ -1,7 +1,5 @@
 """Collects the Secrets that the machines' drivers need. An existing Secret is reused and never changed."""
 
-from __future__ import annotations
-
 import json
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """The pools and slots of one run of `init`, as the file and the cluster define them."""
 
-from __future__ import annotations
-
 from functools import reduce
 from itertools import takewhile
 from operator import getitem

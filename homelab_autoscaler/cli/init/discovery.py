@@ -1,7 +1,5 @@
 """Finds a machine's SSH host key, certificate fingerprint and MAC address. Nothing here changes a power state."""
 
-from __future__ import annotations
-
 import hashlib
 import secrets
 import socket

@@ -1,7 +1,5 @@
 """`init --dry-run`: shows which nodes could sleep and what that would save. It needs no operator, and only reads."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """What `init` reads from the cluster, and the checks that the operator is installed and accepts a slot."""
 
-from __future__ import annotations
-
 import re
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final

@@ -3,8 +3,6 @@
 The script may have given the keys to root. Logging in shows that, whether `init` or the user has run the script.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import re

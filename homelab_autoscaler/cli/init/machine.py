@@ -1,7 +1,5 @@
 """A machine that `init` adds: a node, or a standalone machine that is known by its address."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 

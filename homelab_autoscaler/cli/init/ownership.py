@@ -4,8 +4,6 @@ Server-side apply keeps a deleted field while another field manager owns it. Flu
 of kubectl. See https://kubernetes.io/docs/reference/using-api/server-side-apply/#field-management.
 """
 
-from __future__ import annotations
-
 import json
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final

@@ -1,11 +1,9 @@
 """The YAML file in which `init` defines pools and slots. An edit keeps all other text, including comments."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from pydantic import ValidationError
 
@@ -19,7 +17,6 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import JsonObject
 
-T = TypeVar("T", Group, Node)
 _KINDS: Final[dict[str, type[Group | Node]]] = {Group.resource.kind: Group, Node.resource.kind: Node}
 
 
@@ -56,11 +53,11 @@ class PoolFile:
         """Whether there are edits to save."""
         return "".join(self._documents) != self._saved
 
-    def bodies(self, kind: type[T]) -> dict[str, JsonObject]:
+    def bodies[T: (Group, Node)](self, kind: type[T]) -> dict[str, JsonObject]:
         """Return the manifests of a kind, by name."""
         return {name: body for text in self._documents for name, body in self._parse(text, kind).items()}
 
-    def objects(self, kind: type[T]) -> dict[str, T]:
+    def objects[T: (Group, Node)](self, kind: type[T]) -> dict[str, T]:
         """Return the objects of a kind, by name."""
         return {name: kind.from_json(body) for name, body in self.bodies(kind).items()}
 
@@ -113,7 +110,7 @@ class PoolFile:
     def _index(self, name: str) -> int:
         return next(index for index, text in enumerate(self._documents) if name in self._parse(text, Node))
 
-    def _parse(self, text: str, kind: type[T]) -> dict[str, JsonObject]:
+    def _parse[T: (Group, Node)](self, text: str, kind: type[T]) -> dict[str, JsonObject]:
         return {
             body["metadata"]["name"]: body | {"metadata": body["metadata"] | {"namespace": self._namespace}}
             for body in parse_document(text)

@@ -1,7 +1,5 @@
 """Shows what will happen to the pods on the nodes that `init` adds, before anything is applied."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import sanitize_message

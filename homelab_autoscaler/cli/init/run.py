@@ -4,8 +4,6 @@ Nothing is saved until every machine is defined and valid. Existing power settin
 can be run again to add or move machines, to apply a file later or to repeat the test.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The sample slots of the examples, which `init` replaces with the user's machines."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import TYPE_CHECKING, Final

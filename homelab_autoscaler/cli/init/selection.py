@@ -1,7 +1,5 @@
 """The first questions of `init`: which machines to add, and how each is powered on and off."""
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING, Final
 

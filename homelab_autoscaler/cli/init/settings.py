@@ -1,7 +1,5 @@
 """Works out a new machine's `spec.power` from flags, discovery and questions, in that order of preference."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final

@@ -1,7 +1,5 @@
 """Shows the script that prepares each machine, and offers to run it with the user's own `ssh` and sudo."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The steps of `init` that only a standalone machine needs. See docs/use-cases/nas.md."""
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING, Final
 from urllib.parse import urlsplit
@@ -39,7 +37,7 @@ def parse_address(address: str) -> JsonObject:
         url = urlsplit(address if "://" in address else f"tcp://{bracketed}")
         host, default_port = canonical_host(url.hostname or ""), _DEFAULT_PORTS[url.scheme]
         port = default_port if url.port is None else url.port
-    except (ValueError, KeyError):
+    except ValueError, KeyError:
         raise UsageError(f'the address "{address}" is invalid: {fix}.') from None
     if host_fix(host) or not port or url.username or (url.scheme == "tcp" and url.path):
         raise UsageError(f'the address "{address}" is invalid: {host_fix(host) or fix}.')

@@ -1,7 +1,5 @@
 """The last steps of `init`: test access to the machines' devices, and offer their power tests."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import Node

@@ -1,7 +1,5 @@
 """Asks for the idle power of a machine, from which the operator estimates energy use and savings."""
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """Adds notifications to the manager. The code that sends them is imported only if a URL is configured."""
 
-from __future__ import annotations
-
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING

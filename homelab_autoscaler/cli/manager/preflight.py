@@ -1,7 +1,5 @@
 """Checks that must pass before the operator acts: the API server is reachable and the CRDs are up to date."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from typing import TYPE_CHECKING, ClassVar, Final
 

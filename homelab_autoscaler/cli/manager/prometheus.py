@@ -1,7 +1,5 @@
 """Parses the flags that name the servers which PrometheusSpotSchedules may query."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import TYPE_CHECKING, Final

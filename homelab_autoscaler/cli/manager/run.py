@@ -1,7 +1,5 @@
 """Builds the manager from the command's flags, runs it, and converts its failures to CLI errors."""
 
-from __future__ import annotations
-
 import os
 import re
 from dataclasses import dataclass, field, replace

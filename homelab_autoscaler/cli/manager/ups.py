@@ -1,7 +1,5 @@
 """Parses the flag that names the NUT servers which the operator may contact."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import TYPE_CHECKING

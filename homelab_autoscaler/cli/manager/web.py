@@ -1,7 +1,5 @@
 """Opens the web UI's server for the `manager` and `dashboard` commands."""
 
-from __future__ import annotations
-
 import errno
 import re
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Adds the validating webhook and its certificates to the manager, and protects its credentials from Jobs."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING

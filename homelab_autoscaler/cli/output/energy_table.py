@@ -1,7 +1,5 @@
 """The tables of the `energy` command. A dash marks an unknown value, and columns without values are omitted."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from rich.box import SIMPLE_HEAD

@@ -1,7 +1,5 @@
 """The `--output` flag, and printing tables, JSON and YAML."""
 
-from __future__ import annotations
-
 import json
 from enum import StrEnum
 from typing import TYPE_CHECKING, Annotated, Final

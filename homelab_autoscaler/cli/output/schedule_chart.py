@@ -3,8 +3,6 @@
 The chart is readable without colors and on ASCII-only terminals.
 """
 
-from __future__ import annotations
-
 import textwrap
 from collections import defaultdict
 from dataclasses import dataclass, replace

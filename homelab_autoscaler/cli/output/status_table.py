@@ -1,7 +1,5 @@
 """The tables of the `status` command: all slots, and the machines that may still be powered on."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 

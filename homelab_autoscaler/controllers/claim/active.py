@@ -1,7 +1,5 @@
 """The checks for an active claim: immediate failures, attempts, pauses, heartbeat and deadline."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, NamedTuple
 

@@ -6,8 +6,6 @@ A claim's finalizer normally stays until its machine is confirmed off. A user ca
 annotation. The operator then stops waiting although the machine may still be on.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final

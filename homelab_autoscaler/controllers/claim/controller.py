@@ -1,7 +1,5 @@
 """Reconciles a claim by choosing the steps for its state, and handles claims whose slot is missing."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 

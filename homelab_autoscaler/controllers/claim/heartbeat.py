@@ -9,8 +9,6 @@ The snapshot has the current observations:
 The claim's MachineObservedOff condition stores the last known value of `snapshot.heartbeat_lost`.
 """
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 

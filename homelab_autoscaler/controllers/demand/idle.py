@@ -4,8 +4,6 @@
 nodes. See docs/design/wake-on-demand.md.
 """
 
-from __future__ import annotations
-
 import threading
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Provides the mounts of a standalone machine's shares to the shutdown guards."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import Node

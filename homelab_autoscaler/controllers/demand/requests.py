@@ -1,7 +1,5 @@
 """What pods need from one slot now. This decides between claims, and before a claim is released."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final

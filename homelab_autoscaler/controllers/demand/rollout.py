@@ -3,8 +3,6 @@
 One request covers all pools, because a namespace's daily limit applies to all of them together.
 """
 
-from __future__ import annotations
-
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 

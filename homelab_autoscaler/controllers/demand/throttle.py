@@ -1,7 +1,5 @@
 """Limits how often a controller plans for the whole cluster, because a busy cluster changes pods all the time."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:

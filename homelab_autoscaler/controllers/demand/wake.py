@@ -3,8 +3,6 @@
 One request covers all pools, so that pools never wake a machine each for the same pod.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final, NamedTuple
 

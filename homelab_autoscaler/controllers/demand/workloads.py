@@ -1,7 +1,5 @@
 """The watches of pods and their volumes, which run only for wake on demand, kept Nodes and standalone machines."""
 
-from __future__ import annotations
-
 import threading
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 

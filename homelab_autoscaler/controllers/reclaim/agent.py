@@ -5,8 +5,6 @@ matches one of them. A label on the node enables the agent, and a ConfigMap pass
 reports a node that should have an agent and has no ready one.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition

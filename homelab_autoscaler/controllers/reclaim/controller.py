@@ -13,10 +13,8 @@ This controller sends no power commands. Its only Job is the *leave Job*, from t
 See docs/design/reclaim.md.
 """
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.conditions import merge_conditions, new_condition
@@ -45,7 +43,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Request
     from homelab_autoscaler.settings import Settings
 
-T = TypeVar("T")
 
 _POLL_INTERVAL: Final = 0.5
 """Seconds between reconciles during an ejection."""
@@ -285,7 +282,7 @@ def _seconds_until(time: datetime | None, now: datetime) -> float | None:
 def setup(manager: Manager, deps: ControllerDependencies, ejector: Ejector) -> None:
     """Register the reclaim controller."""
 
-    def if_reclaimed(mapper: Callable[[T], list[Request]]) -> Callable[[T], list[Request]]:
+    def if_reclaimed[T](mapper: Callable[[T], list[Request]]) -> Callable[[T], list[Request]]:
         # Most machines are not reclaimed. Without this filter, each of their node updates would cause a reconcile.
         return lambda obj: [
             request for request in mapper(obj) if deps.cached.reclaims.get(request.name, request.namespace)

@@ -5,8 +5,6 @@ malformed reason or timestamp never prevents the reclaim. The request is rejecte
 control-plane role, or it runs the manager and no other node could. See docs/design/reclaim.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names

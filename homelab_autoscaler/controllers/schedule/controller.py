@@ -9,8 +9,6 @@ The API is a superset of https://github.com/finos/5-spot. While that project's c
 this controller acts only for slots and reports the conflict. See docs/design/schedules.md.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Final

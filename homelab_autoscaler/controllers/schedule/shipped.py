@@ -4,11 +4,9 @@ Each reconcile makes at most one write, to the object's own status, so a crash l
 See docs/integrations/schedule-providers.md.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from homelab_api.meta import format_time
 from homelab_api.spotschedules.v1alpha1 import PrometheusSpotSchedule, ScheduleProviderReason, TimeBasedSpotSchedule
@@ -31,7 +29,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.controller.predicate import Predicate
     from homelab_autoscaler.schedule.shipped.prometheus import PrometheusServer
 
-S = TypeVar("S", TimeBasedSpotSchedule, PrometheusSpotSchedule)
 
 _WARNING_DEDUPE_SECONDS: Final = 86400.0
 _CONFLICT_RETRY: Final = timedelta(minutes=1)
@@ -48,7 +45,7 @@ _REFRESH_MARGIN: Final = timedelta(minutes=1)
 """A result stays valid this much longer than the poll that refreshes it, because a query can be slow."""
 
 
-class _ShippedReconciler(ABC, Generic[S]):
+class _ShippedReconciler[S: (TimeBasedSpotSchedule, PrometheusSpotSchedule)](ABC):
     """What the reconcilers of both kinds have in common."""
 
     kind: type[S]
@@ -195,7 +192,7 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         _register(manager, deps, f"prometheus-schedule-{name}", reconciler, spec_changed, workers=deps.options.workers)
 
 
-def _register(
+def _register[S: (TimeBasedSpotSchedule, PrometheusSpotSchedule)](
     manager: Manager,
     deps: ControllerDependencies,
     name: str,

@@ -4,8 +4,6 @@ The schedule controller still receives all watch events, and forwards the reques
 therefore never delays a slot. The Cluster API workers are started when they are needed.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.fivespot.v1beta1 import ScheduledMachine

@@ -1,7 +1,5 @@
 """The steps that run a slot's activity check in a Job and store its answer. See `lifecycle/rules/activity.py`."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final

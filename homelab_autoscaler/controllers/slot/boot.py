@@ -1,7 +1,5 @@
 """The step that stores a machine's boot and its power-off command. See docs/design/boots.md."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """The steps that repair a slot's stored state and clean up after operations."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from datetime import timedelta
 from typing import TYPE_CHECKING

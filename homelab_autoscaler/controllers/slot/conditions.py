@@ -4,8 +4,6 @@ The validating webhook enforces the same configuration rules. They are checked a
 been down, or a related object such as the Group may have been applied after the slot.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names

@@ -4,8 +4,6 @@ A reconcile never waits. Slow work continues after a requeue. Once a Job runs, t
 second controller that follows the operation to its end. See docs/design/state-machine.md.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING
 

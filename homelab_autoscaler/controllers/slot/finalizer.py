@@ -7,8 +7,6 @@ A claim `holds_machine` while it is active or its machine may still be on. It `w
 and not being deleted.
 """
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import replace
 from datetime import datetime, timedelta

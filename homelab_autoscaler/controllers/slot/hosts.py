@@ -1,7 +1,5 @@
 """The step of the slot controller for `spec.dependsOn`."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult

@@ -5,8 +5,6 @@ until a later Job of that type starts, or until the slot's spec changes. The sam
 while the machine is down. The condition itself is the only memory, and no power decision reads it.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names

@@ -1,7 +1,5 @@
 """Conditions that report differences between a slot's spec and its Node. None of them affects the machine's power."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 

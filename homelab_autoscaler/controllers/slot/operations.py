@@ -1,7 +1,5 @@
 """The steps that start, resume, follow and end a startup or a shutdown. See also `lifecycle/fsm.py`."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """Leaves a machine to the owner who powered it on, instead of a shutdown. See docs/design/boots.md."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.meta import ObjectMeta

@@ -5,8 +5,6 @@ completes it. The steps here restore a removed finalizer, give up on a shutdown 
 once the machine is off. See docs/design/crash-safety.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names

@@ -1,7 +1,5 @@
 """The step that keeps a slot's records up to date. Each record has a function that returns its changes."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api import names

@@ -3,8 +3,6 @@
 Each write is decided again on an uncached read, because a stale cache could undo a user's command.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING

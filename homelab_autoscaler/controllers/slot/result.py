@@ -1,7 +1,5 @@
 """Runs the steps of the slot controller, and merges their results."""
 
-from __future__ import annotations
-
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final

@@ -1,7 +1,5 @@
 """The steps of the slot controller that report a slot's state, and the status write that ends each reconcile."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final

@@ -4,8 +4,6 @@ The *wake Job* runs outside the state machine, and changes no deadline. Its fixe
 If a standalone machine has any other startup, its finished Job is not replaced until Kubernetes has deleted it.
 """
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from dataclasses import replace
 from datetime import timedelta

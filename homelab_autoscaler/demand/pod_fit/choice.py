@@ -1,7 +1,5 @@
 """Chooses the machines to wake for pending pods. See docs/design/pod-fit.md."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """Summaries of the kinds of Dynamic Resource Allocation (DRA) that are small enough to cache. They are read-only."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final, NamedTuple, Self, final
 
 from homelab_api.core.devices import DeviceClass, ResourceClaim, ResourceClaimTemplate, ResourceSlice

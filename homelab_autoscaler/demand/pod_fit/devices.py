@@ -3,8 +3,6 @@
 A room lists its drivers as labels that no Node can have, so a request for a device becomes an ordinary `NodeRule`.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final

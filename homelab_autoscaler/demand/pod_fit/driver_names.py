@@ -1,14 +1,12 @@
 """Finds the DRA drivers that a CEL device selector names. It evaluates nothing. See docs/design/pod-fit.md."""
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-Drivers: TypeAlias = frozenset[str] | None
+type Drivers = frozenset[str] | None
 """The drivers of which a device must have one. None allows every driver."""
 
 _MAX_LENGTH: Final = 10 * 1024

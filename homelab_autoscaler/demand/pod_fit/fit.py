@@ -4,8 +4,6 @@
 pessimistic. Use it to release them. Both look at one node only. `topology` checks what depends on other nodes.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 

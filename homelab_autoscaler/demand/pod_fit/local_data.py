@@ -3,8 +3,6 @@
 `test/support/neighbour_pods.yaml` lists the volumes of common add-ons.
 """
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """Decides whether the pods of a node would certainly find other nodes during a drain. See docs/design/pod-fit.md."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_autoscaler.demand.pod_fit.fit import why_uncertain

@@ -1,7 +1,5 @@
 """What a pod needs from a node, as a small hashable value. See docs/design/pod-fit.md."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Packs pods onto machines, preferring fewer and then cheaper ones. See docs/design/pod-fit.md."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, field
 from decimal import Decimal

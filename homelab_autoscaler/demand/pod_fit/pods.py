@@ -4,13 +4,11 @@ Use them like any other kind, with an informer or a client. They cannot be writt
 completely has `needs.problem` set, so it fits nowhere: it wakes no machine, and it keeps its own machine on.
 """
 
-from __future__ import annotations
-
 import hashlib
 import sys
-from datetime import datetime  # noqa: TC003 - for pydantic
+from datetime import datetime
 from functools import lru_cache
-from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple, Self, final
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, Self, final
 
 from homelab_api import names
 from homelab_api.core.pod import pvc_names
@@ -221,7 +219,7 @@ def _shared(needs: Needs) -> Needs:
 def used_metadata(metadata: ObjectMeta) -> ObjectMeta:
     """Return the part of the metadata that a summary keeps."""
     owner, annotations = metadata.controller_owner(), metadata.annotations
-    used = {
+    used: dict[str, Any] = {
         "annotations": {key: annotations[key][:_MAX_TEXT_LENGTH] for key in _USED_ANNOTATIONS if key in annotations},
         "owner_references": [OwnerReference.model_construct(_NO_FIELDS, **vars(owner))] if owner else [],
         "finalizers": [],

@@ -1,7 +1,5 @@
 """The reasons why a pod is not placed on a machine."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Builds the `Room` of a running node, and the one that a machine is expected to provide after it boots."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final

@@ -3,10 +3,8 @@
 See https://kubernetes.io/docs/concepts/scheduling-eviction/assign-pod-node/.
 """
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -47,7 +45,7 @@ class Requirement(NamedTuple):
         return False
 
 
-Term: TypeAlias = tuple[Requirement, ...]
+type Term = tuple[Requirement, ...]
 """Requirements that must all be met."""
 EVERY_NODE: Final[tuple[Term, ...]] = ((),)
 

@@ -1,7 +1,5 @@
 """Finds the servers of a network volume, each as a `canonical_host`. See docs/design/standalone-machines.md."""
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final

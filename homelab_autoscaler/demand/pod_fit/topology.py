@@ -4,12 +4,10 @@ A domain is the set of nodes that have the same value of a label, the topology k
 position: first the running pods, then the pods that a plan places.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import dataclass, replace
 from functools import cache
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.meta import abbreviate
 from homelab_autoscaler.demand.pod_fit.fit import why_excluded
@@ -28,7 +26,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.demand.pod_fit.pods import PodSummary
     from homelab_autoscaler.demand.pod_fit.selectors import NodeRule, Term
 
-PodSet: TypeAlias = "AbstractSet[int]"
+type PodSet = AbstractSet[int]
 _ALL_TAINTS: Final = (TaintToleration(""),)
 
 

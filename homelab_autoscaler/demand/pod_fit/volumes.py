@@ -1,7 +1,5 @@
 """Restricts a pod to the nodes on which its PersistentVolumeClaims can be used. See docs/design/pod-fit.md."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from functools import cached_property
 from typing import TYPE_CHECKING, Final

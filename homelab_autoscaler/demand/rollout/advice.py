@@ -1,7 +1,5 @@
 """Words the commands that power on the machines that a rollout does not wake."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.slot.freeze import find_active_freeze

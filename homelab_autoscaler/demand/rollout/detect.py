@@ -1,7 +1,5 @@
 """Finds the DaemonSets and pods that expect a Node to work, even while its machine is off."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """Decides which rollouts keep a machine on, and why the others wait. The controller, `doctor` and `explain` use it."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import dataclass, field, replace
 from datetime import timedelta

@@ -3,8 +3,6 @@
 This reads no pods, so the time limits also hold while the operator cannot watch them.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 

@@ -4,8 +4,6 @@
 Optional components add their own policies. See docs/security/threat-model.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.install.policies.nodes import kubelet_nodes_policy, mirror_pods_policy, reserved_keys_policy

@@ -4,8 +4,6 @@ The web UI behind a forward-auth proxy and the Home Assistant bridge each have s
 grant every field. For example, the permission to freeze a pool would also allow changing its limits and hooks.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names

@@ -4,8 +4,6 @@ RBAC can only grant the agent every field of every node. The policy needs the no
 requires Kubernetes 1.30 or later. See docs/design/reclaim.md.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from homelab_api import names

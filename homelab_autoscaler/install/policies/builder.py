@@ -3,8 +3,6 @@
 Use only CEL features of Kubernetes 1.30.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """The admission policy that keeps the author of a ScheduledMachine from using a kubeconfig that they cannot read."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.fivespot.v1beta1 import ScheduledMachine

@@ -1,7 +1,5 @@
 """The admission policies that limit what reaches a Kubernetes Node. See docs/design/node-protection.md."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from homelab_api import names, reserved_keys

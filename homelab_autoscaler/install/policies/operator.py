@@ -5,8 +5,6 @@ bundled Cluster Autoscaler, so it cannot block another user. `operator_jobs.py` 
 nodes. See docs/security/threat-model.md.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from homelab_api import names

@@ -4,8 +4,6 @@ It repeats what `lifecycle/jobs/spec.py` and `slot/pod_policy.py` guarantee, so 
 a namespace without a Pod Security level.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from homelab_api import names

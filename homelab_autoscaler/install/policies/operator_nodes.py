@@ -6,8 +6,6 @@ matches none of the installation's patterns. On a protected node, a token can on
 An eviction does not name the pod's node, so no policy can limit evictions to some nodes.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from homelab_api import names, reserved_keys

@@ -4,8 +4,6 @@
 less (SELinux types, sysctls, container probes).
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.install.policies.builder import or_default, require

@@ -9,8 +9,6 @@ operator must therefore be safe without it. Administrators get no exception, bec
 slot authors with an administrator's permissions. See docs/design/remembered-nodes.md.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from homelab_api import names

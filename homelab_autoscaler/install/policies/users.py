@@ -5,8 +5,6 @@ protect single fields, so these policies ask the API server's authorizer for a f
 namespaces. See docs/security/threat-model.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names

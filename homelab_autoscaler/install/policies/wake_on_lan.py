@@ -8,8 +8,6 @@ The policies apply in each namespace with the label `LABEL_WAKE_ON_LAN`. The ope
 in such a namespace (see `operator_jobs.py`). docs/guides/power/pod-networks.md lists the guarantees and their limits.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names

@@ -6,8 +6,6 @@ empty, or the drain was forced. `policy.py` decides when that happens. The drain
 API denials and manual changes to the Node cannot postpone its timeout. See docs/design/crash-safety.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final

@@ -8,8 +8,6 @@ The ejection in a reclaim (`PodEvictor.eject`) deletes the pods immediately and 
 A denied request affects only its own pod. The other pods are still tried.
 """
 
-from __future__ import annotations
-
 import re
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -245,7 +243,7 @@ class PodEvictor:
         """Request the pod's eviction. Return None if it was accepted or the pod is gone."""
         try:
             self._client.evict(pod)
-        except (NotFoundError, ConflictError):
+        except NotFoundError, ConflictError:
             return None
         except ApiError as error:
             if _is_pdb_violation(error):

@@ -4,8 +4,6 @@ The deletion waits for attached volumes, which refer to the Node. That wait time
 left behind.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING
 

@@ -4,8 +4,6 @@ A *forced* drain deletes the pods that cannot be evicted and lets the power-off 
 machine on for as long as it takes. See docs/design/crash-safety.md.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 

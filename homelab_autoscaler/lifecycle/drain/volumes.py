@@ -5,8 +5,6 @@ attached afterwards is unavailable to other pods until Kubernetes force-detaches
 stopped. The Node is kept that long, because the VolumeAttachments refer to it.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from itertools import islice
 from typing import TYPE_CHECKING, Final

@@ -1,7 +1,5 @@
 """What a guard reads and returns."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from enum import Enum, auto

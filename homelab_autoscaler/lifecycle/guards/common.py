@@ -1,7 +1,5 @@
 """The guards of both startups and shutdowns. `table` sets their order."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 
 from homelab_api.driver_catalog import is_relay

@@ -1,7 +1,5 @@
 """The state of the running operator that guards and sources of requests read, besides a slot's snapshot."""
 
-from __future__ import annotations
-
 from copy import copy
 from dataclasses import replace
 from typing import TYPE_CHECKING, Protocol

@@ -1,7 +1,5 @@
 """The guards of shutdowns, except those about the use of the machine. `table` sets their order."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 

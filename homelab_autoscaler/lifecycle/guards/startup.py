@@ -1,7 +1,5 @@
 """The guards that apply only to startups. `table` sets their order."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from homelab_autoscaler.claim.deadlines import is_past_deadline

@@ -3,8 +3,6 @@
 docs/design/power-off.md is generated from this table.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum
 from typing import TYPE_CHECKING, Final

@@ -1,7 +1,5 @@
 """The guards that keep a machine on while other machines, pods or people use it. `table` sets their order."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final

@@ -6,8 +6,6 @@ a precondition that makes it safe to retry.
 In this module, the *requester* of a Job is the claim that it runs for, or the slot if there is no claim.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
@@ -137,7 +135,7 @@ class JobClient:
         )
         try:
             self._client.patch(Job, job.name, job.namespace, patch)
-        except (PatchTestError, NotFoundError):
+        except PatchTestError, NotFoundError:
             return False
         return True
 

@@ -6,8 +6,6 @@ Wake-on-LAN needs special placement. Its broadcast packets leave neither the pod
 the host network of a Node that the user has labelled as being on the machine's LAN. See docs/design/power-drivers.md.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from dataclasses import dataclass, replace

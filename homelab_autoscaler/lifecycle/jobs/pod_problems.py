@@ -1,7 +1,5 @@
 """Describes in one line, for users, why a pod failed or does not start."""
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING, Final
 

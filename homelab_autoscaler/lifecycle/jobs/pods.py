@@ -10,8 +10,6 @@ goes undetected: a container that was stuck for a long time and starts in the la
 `DriverExit` interprets the exit code and termination message of a power driver. See docs/design/crash-safety.md.
 """
 
-from __future__ import annotations
-
 import re
 import threading
 from dataclasses import dataclass, field, replace

@@ -5,8 +5,6 @@ depend on what it controls. Except for a probe, it is created suspended, and the
 step. See docs/design/crash-safety.md.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final

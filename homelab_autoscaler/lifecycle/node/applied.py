@@ -4,8 +4,6 @@ Two annotations of the Node record the applied keys. They change in the same pat
 nothing. See docs/guides/node-metadata.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final, Literal
 
 from homelab_api import names, reserved_keys

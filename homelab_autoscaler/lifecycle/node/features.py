@@ -4,8 +4,6 @@ Features appear some time after the node is Ready, disappear during the shutdown
 So the record keeps them until they have been missing in several boots. See docs/design/remembered-nodes.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 

@@ -7,8 +7,6 @@ a key that a user removes stays removed, and why a crash at any point loses noth
 See docs/design/remembered-nodes.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import TYPE_CHECKING
 

@@ -5,8 +5,6 @@ records its own cordon in an annotation, and never removes a cordon that someone
 docs/design/crash-safety.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names, reserved_keys

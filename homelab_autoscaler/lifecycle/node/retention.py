@@ -6,8 +6,6 @@ slot's `remembered-node` keeps the answer from when the machine last ran. The No
 answer nor the current one requires it. See docs/guides/storage.md.
 """
 
-from __future__ import annotations
-
 import threading
 from datetime import timedelta
 from fnmatch import fnmatchcase

@@ -7,8 +7,6 @@ See https://github.com/kubernetes/kubernetes/issues/133997.
 Because of the prefix of the taint's key, Cluster Autoscaler treats the Node as still starting.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from datetime import timedelta

@@ -4,8 +4,6 @@ Only `reclaim.request.clear_request`, which is always allowed, also writes to a 
 protection to pods. See docs/design/node-protection.md.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -71,7 +69,7 @@ class NodeWriter:
         """
         try:
             return self.apply(node, patch, own_taints), None
-        except (ConflictError, NotFoundError):
+        except ConflictError, NotFoundError:
             raise
         except ApiError as error:
             if not error.status:  # There was no HTTP response.

@@ -4,8 +4,6 @@
 decisions use it even before it is stored. Nothing here writes.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final, NamedTuple

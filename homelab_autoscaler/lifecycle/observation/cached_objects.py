@@ -1,7 +1,5 @@
 """Read-only access to the objects in the informer caches."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.core import CoreNode, Job

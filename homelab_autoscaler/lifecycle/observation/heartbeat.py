@@ -9,8 +9,6 @@ Only resourceVersions and the operator's own clock are used, so a wrong clock on
 docs/design/crash-safety.md.
 """
 
-from __future__ import annotations
-
 import threading
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final

@@ -12,8 +12,6 @@ Node is never the wrong machine if another Ready Node reports one of its IDs, or
 However, two clones that share both IDs and have never run at the same time look like one machine with two names.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 

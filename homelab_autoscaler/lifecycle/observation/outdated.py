@@ -4,8 +4,6 @@ Kubernetes needs about a minute to notice that a kubelet has stopped, and a slow
 that time must not take the old status for that of the new boot. See docs/design/crash-safety.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.lifecycle.observation.boot import is_new_boot

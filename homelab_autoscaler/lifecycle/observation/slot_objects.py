@@ -1,7 +1,5 @@
 """The objects of one slot, and what they show about its pool, its Node and its owner. `SlotSnapshot` builds on them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TYPE_CHECKING

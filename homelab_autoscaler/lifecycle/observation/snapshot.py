@@ -10,8 +10,6 @@ Terms that are used below:
 - A claim "wants the machine" while it is active and not being deleted.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from functools import cached_property

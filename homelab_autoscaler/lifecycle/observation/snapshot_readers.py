@@ -4,8 +4,6 @@ Reconciles read from the informer caches. The uncached check before a power comm
 readers return the same type, so the same decision logic runs on both.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol
 

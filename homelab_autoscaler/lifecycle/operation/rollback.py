@@ -4,8 +4,6 @@
 - `abort`: the shutdown is cancelled. The Node is uncordoned and the lock is released.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api import names

@@ -1,7 +1,5 @@
 """The values that the callbacks of a state machine transition share. See `fsm` for the transitions."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 from functools import cached_property

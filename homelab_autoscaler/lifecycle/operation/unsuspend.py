@@ -13,8 +13,6 @@ Startups and shutdowns also share two steps from here that come before a Job is 
 `waiting_for_job_name`.
 """
 
-from __future__ import annotations
-
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Final
 

@@ -7,8 +7,6 @@ The container can start while the Job is being stopped. So the operation is roll
 container never ran. Otherwise the Job counts as lost. See docs/design/crash-safety.md.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final

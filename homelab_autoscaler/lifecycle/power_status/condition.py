@@ -4,8 +4,6 @@
 `Power` condition. `DeviceCooldown` spaces out Jobs that use the same device. See docs/design/power-drivers.md.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 

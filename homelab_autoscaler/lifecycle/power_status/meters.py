@@ -4,8 +4,6 @@ The record is written before the Job's result is acted on. After a crash, the op
 again, and no later Job is created from an outdated record. See docs/concepts/removing-power.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1.node import MeterRecord

@@ -5,8 +5,6 @@ The idle release and the shutdown guards wait for an idle answer. Each reports a
 Job, until that finds a reason to wait. This module writes nothing.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from datetime import timedelta

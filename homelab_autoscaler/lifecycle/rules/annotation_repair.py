@@ -6,8 +6,6 @@ value is therefore derived from what is still known.
 `invalid_annotations.py` reports the values that are not repaired.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING
 

@@ -4,8 +4,6 @@ The sequence number is a counter on the slot that is part of each shutdown Job's
 of shutdown Jobs in a row that have not powered the machine off.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names

@@ -5,8 +5,6 @@ informational. Times in their messages must stay the same between reconciles, or
 
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names

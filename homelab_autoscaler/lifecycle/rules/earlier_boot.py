@@ -5,8 +5,6 @@ window, the startup is repeated, provided that it cannot harm a running machine.
 power, so the claim fails and a shutdown follows.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import Reason

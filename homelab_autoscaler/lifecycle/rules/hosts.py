@@ -4,8 +4,6 @@ A dependent starts only under a host's ready claim, and a host stops only after 
 suspended Job and then checks the API server, so they cannot both proceed. See docs/design/standalone-machines.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final

@@ -8,8 +8,6 @@ Everything is computed from claims, so it survives a restart. Conditions are nor
 is an exception: the transition time of a claim's `MachineObservedOff` condition is when its heartbeat stopped.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING

@@ -5,8 +5,6 @@ has the conditions PowerUnknown and NeedsHuman until the node is Ready again. Se
 The same applies to a standalone machine whose probe fails, and to a host, whose guests may still be running.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 

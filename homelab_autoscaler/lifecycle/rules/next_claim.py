@@ -1,7 +1,5 @@
 """Decides when a wanted machine gets its next claim. See docs/design/claims.md. Nothing here writes."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.meta import format_time

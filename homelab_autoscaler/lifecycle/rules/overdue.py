@@ -14,8 +14,6 @@ The wait for a task also ends when the kubelet has been down for one boot window
 See docs/design/decisions.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import ClaimPhase

@@ -16,8 +16,6 @@ is unknown. A crash or an operator outage therefore loses nothing.
 See docs/design/claims.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final

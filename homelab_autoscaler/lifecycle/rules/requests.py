@@ -3,8 +3,6 @@
 `controllers/sources.py` lists the function that finds the requests of each source. Nothing here writes.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, NamedTuple
 

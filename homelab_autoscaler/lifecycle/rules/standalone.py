@@ -1,7 +1,5 @@
 """When a standalone machine, a host or a renamed node stays on without a claim. See docs/design/power-off.md."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:

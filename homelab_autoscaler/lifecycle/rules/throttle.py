@@ -5,8 +5,6 @@ every guard, the limit is checked again on the API server while the startup Job 
 as boots, so of two simultaneous startups at least one sees the other, even in another operator process.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """The requests that come from a person: the stored ones, a power test and a manual power-on."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import TYPE_CHECKING
 

@@ -11,8 +11,6 @@ annotations hold most of it:
 See docs/design/crash-safety.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from functools import partial

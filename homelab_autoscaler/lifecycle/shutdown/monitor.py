@@ -5,8 +5,6 @@ its orphaned pods. The functions that take a `TransitionContext` are the state m
 end. See docs/design/crash-safety.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING

@@ -11,8 +11,6 @@ through three steps:
 See docs/design/claims.md.
 """
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 

@@ -8,8 +8,6 @@ If a new claim has superseded the one that created the Job, the Job keeps runnin
 boot (see `earlier_boot`). See docs/design/crash-safety.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 import structlog

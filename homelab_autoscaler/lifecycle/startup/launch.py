@@ -5,8 +5,6 @@ again finds the earlier writes and does the rest. See docs/design/crash-safety.m
 
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api import names

@@ -6,8 +6,6 @@ The Job monitor calls `check` to find out whether the startup has ended. If it h
 See docs/design/state-machine.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import datetime, timedelta
 from functools import partial

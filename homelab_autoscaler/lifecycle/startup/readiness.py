@@ -18,8 +18,6 @@ The gate is the last part of a startup, so its result uses the events of the sta
 See docs/design/claims.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from functools import partial

@@ -4,8 +4,6 @@ The status writer stores the result in the slot, and all views show it from ther
 See docs/concepts/when-is-my-machine-on.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api import names

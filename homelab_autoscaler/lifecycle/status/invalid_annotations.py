@@ -3,8 +3,6 @@
 The reader of each annotation already falls back to a safe value. This module makes that visible.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, Final
 
 from homelab_api import names

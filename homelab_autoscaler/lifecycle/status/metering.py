@@ -4,8 +4,6 @@ Meters are never polled. Readings come from startup and shutdown Jobs. Without a
 used, so metering never blocks a status write. See docs/guides/energy.md.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final

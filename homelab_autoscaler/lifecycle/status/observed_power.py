@@ -5,8 +5,6 @@ live kubelet is on, even if it is NotReady. A machine without a heartbeat may be
 machine is called off only after a successful shutdown Job.
 """
 
-from __future__ import annotations
-
 import re
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final

@@ -4,8 +4,6 @@ The condition is True while the machine is in its intended state, on or off. The
 can accept pods. See docs/guides/gitops.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import Severity, new_condition

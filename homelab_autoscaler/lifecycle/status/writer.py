@@ -11,8 +11,6 @@ Three callers write the phase, and the display status with it:
 The phase, the display status and `powerState` are only informational. No power decision reads them.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import TYPE_CHECKING
 

@@ -3,8 +3,6 @@
 To add a driver, follow "Add a power driver" in docs/contributing/extending.md.
 """
 
-from __future__ import annotations
-
 from importlib import import_module
 from types import MappingProxyType
 from typing import TYPE_CHECKING

@@ -5,8 +5,6 @@ it only while that service runs. See "Change System Power State" in the Intel AM
 and https://github.com/device-management-toolkit/go-wsman-messages.
 """
 
-from __future__ import annotations
-
 import uuid
 from typing import Final
 

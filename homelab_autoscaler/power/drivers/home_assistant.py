@@ -4,8 +4,6 @@ Home Assistant returns the last state that a device reported, however old it is.
 the entity is missing or unavailable. See https://developers.home-assistant.io/docs/api/rest.
 """
 
-from __future__ import annotations
-
 import math
 from datetime import datetime
 from email.utils import parsedate_to_datetime
@@ -60,7 +58,7 @@ class _Entity(NamedTuple):
         """Seconds since the entity's last report, or infinity if this is unknown."""
         try:
             return (parsedate_to_datetime(self.fetched_at) - datetime.fromisoformat(self.reported_at)).total_seconds()
-        except (ValueError, TypeError, OverflowError):
+        except ValueError, TypeError, OverflowError:
             return math.inf
 
 
@@ -174,7 +172,7 @@ class HomeAssistantDriver(Driver):
             report = self._http.request("POST", "/api/template", body, command=False)
         except BusyError:
             raise  # A CommandRejectedError too, but the caller retries it.
-        except (CredentialsError, CommandRejectedError):
+        except CredentialsError, CommandRejectedError:
             # Only an administrator may render templates. Home Assistant counts each denial as a failed login.
             self._may_use_templates = False
             return sensor

@@ -3,8 +3,6 @@
 See docs/guides/power/http.md.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from http import HTTPStatus

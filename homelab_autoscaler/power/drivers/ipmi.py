@@ -4,8 +4,6 @@ Only the chassis status and chassis control commands are used. Reading the BMC's
 second. See the IPMI 2.0 specification, sections 13 (sessions) and 28 (chassis).
 """
 
-from __future__ import annotations
-
 import math
 import select
 import socket
@@ -133,7 +131,7 @@ class IpmiDriver(Driver):
                 failure = self._log_in()
             except (PyghmiException, OSError) as error:
                 failure = str(error)
-            except (TypeError, IndexError, struct.error):
+            except TypeError, IndexError, struct.error:
                 # pyghmi raises TypeError before it starts an IPMI 1.5 login, and the others for a short packet.
                 raise CredentialsError(
                     f"the BMC at {self._settings.address} offers no valid IPMI 2.0 login. Enable RMCP+ in the BMC"

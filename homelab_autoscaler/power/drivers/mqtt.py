@@ -7,8 +7,6 @@ A message can repeat old data. The broker repeats retained messages, and Zigbee2
 to every message.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import re
@@ -258,5 +256,5 @@ def _is_outdated(last_seen: str | None) -> bool:
         return time.time() - milliseconds / 1000 > _MAX_MESSAGE_AGE
     try:
         return time.time() - datetime.fromisoformat(last_seen or "").timestamp() > _MAX_MESSAGE_AGE
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return False

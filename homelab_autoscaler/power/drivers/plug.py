@@ -4,8 +4,6 @@ Some plugs report success without switching, so the relay state is always read b
 and Gen2+ API references and Tasmota's command reference.
 """
 
-from __future__ import annotations
-
 import re
 from abc import ABC, abstractmethod
 from typing import TYPE_CHECKING, Any, Final, NamedTuple

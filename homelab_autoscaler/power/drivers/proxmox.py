@@ -5,8 +5,6 @@ result. The list of cluster resources only locates the guest, because its states
 Proxmox VE API viewer. In this module, a node is the Proxmox host, not a Kubernetes Node.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from typing import Any, Final

@@ -7,8 +7,6 @@ Redfish calls every power command a "reset", including power-on. The supported r
 because many BMCs support only some of them. See DMTF DSP2046, ComputerSystem.Reset.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import contextmanager, suppress
 from http import HTTPStatus

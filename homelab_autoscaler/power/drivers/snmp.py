@@ -4,8 +4,6 @@ No MIB is loaded. The numeric OIDs come from PowerNet-MIB (APC), CPS-MIB (CyberP
 (Raritan) and POWER-ETHERNET-MIB (RFC 3621).
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final

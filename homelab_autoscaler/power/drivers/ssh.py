@@ -4,15 +4,13 @@ The host key must match the one in the slot. No SSH configuration, agent or key 
 section 8 (host key verification) and RFC 4254 section 6.10 (exit status).
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re
 from contextlib import suppress
 from functools import partial
 from textwrap import shorten
-from typing import TYPE_CHECKING, ClassVar, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 import asyncssh
 
@@ -169,7 +167,7 @@ class SshDriver(Driver):
                 await channel.wait_closed()
         except TimeoutError:
             raise CommandFailedError(f"the command on {self._address} did not end in {timeout:.0f}s. {fix}") from None
-        except (asyncssh.Error, OSError):
+        except asyncssh.Error, OSError:
             raise ConnectError(f"{self._address} did not start the command. Check its sshd log") from None
         assert isinstance(session, _LimitedSession)
         if session.bytes_left < 0:
@@ -308,7 +306,7 @@ class SshDriver(Driver):
             raise CommandRejectedError(
                 f"{self._address} denied a session for {self._settings.user}. Check its sshd log"
             ) from None
-        except (asyncssh.Error, OSError):
+        except asyncssh.Error, OSError:
             return CommandOutput(None)
         # A command on another host may wait for the machine, and nothing has to be read after it.
         time_left = self.context.deadline - self.context.clock.monotonic()
@@ -383,7 +381,7 @@ class _NoResponseError(NoConnectionError):
 
 
 async def connect(
-    address: tuple[str, int], user: str, key: asyncssh.SSHKey, host_key: asyncssh.SSHKey, **options: object
+    address: tuple[str, int], user: str, key: asyncssh.SSHKey, host_key: asyncssh.SSHKey, **options: Any
 ) -> asyncssh.SSHClientConnection:
     """Log in with only this key, if the server has `host_key`. `options` and errors are those of `asyncssh.connect`."""
     host_key_type = host_key.get_algorithm().replace("ssh-rsa", "rsa-sha2-???,ssh-rsa")

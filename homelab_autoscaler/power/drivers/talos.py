@@ -8,8 +8,6 @@ The target is sent in the header `node`, for which an endpoint reports a failure
 header `nodes` puts failures inside a successful response.
 """
 
-from __future__ import annotations
-
 import re
 import socket
 import ssl

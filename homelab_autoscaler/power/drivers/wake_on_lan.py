@@ -7,8 +7,6 @@ The `wakeonlan` package is not used, because it selects an interface by IP addre
 without an address, or from the second interface in a subnet.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import re

@@ -1,7 +1,5 @@
 """The HTTP client of the power drivers. It applies the slot's TLS settings and maps failures to `PowerError`."""
 
-from __future__ import annotations
-
 import http.client
 import io
 import socket

@@ -1,7 +1,5 @@
 """Basic and Digest authentication for HTTP devices."""
 
-from __future__ import annotations
-
 import base64
 import re
 from http import HTTPStatus

@@ -4,8 +4,6 @@ MQTT 5 is required. Its acknowledgement (PUBACK) reports whether the user may pu
 subscribes to it, and its messages can expire. See MQTT 5.0, sections 3.3.2.3.3 and 3.4.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ssl
 import time

@@ -5,8 +5,6 @@ Interfaces are read with rtnetlink, the kernel API behind `ip link`. Only rtnetl
 much import time for a Job that sends three packets.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import struct

@@ -1,7 +1,5 @@
 """A blocking SNMP client for single numbers, with versions 1, 2c and 3. See RFC 3416, RFC 3414 and RFC 3584."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import time

@@ -1,7 +1,5 @@
 """Reads the client credentials for Talos Linux from a Secret, in the forms in which users get them from talosctl."""
 
-from __future__ import annotations
-
 import base64
 from dataclasses import dataclass
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """TLS for devices: contexts for a private CA and for old firmware, and gRPC calls over such a connection."""
 
-from __future__ import annotations
-
 import os
 import secrets
 import select
@@ -22,8 +20,6 @@ _BUFFER_SIZE: Final = 65536
 """Larger than a TLS record, so that no decrypted data stays buffered where `select` cannot see it."""
 _UCRED: Final = struct.Struct("iII")
 """The pid, uid and gid of the process at the other end of a Unix socket. See SO_PEERCRED in unix(7)."""
-_OP_LEGACY_SERVER_CONNECT: Final = 0x4
-"""Accepts a server without secure renegotiation (RFC 5746). The `ssl` module has this name only from Python 3.12."""
 _WEAK_CERTIFICATE_CODES: Final = frozenset({66, 67, 68})
 """OpenSSL's verification results for a key that is too small and for a signature with MD5 or SHA-1."""
 
@@ -40,7 +36,7 @@ def context_for_ca(context: DriverContext, secret_name: str) -> ssl.SSLContext:
 def context_for_pem(ca_pem: str) -> ssl.SSLContext:
     """Return a TLS context that trusts only the given CA. The text must not be empty, which selects the system CAs."""
     tls = ssl.create_default_context(cadata=ca_pem)
-    # Self-made CAs often lack the extensions that Python 3.13 and later require by default.
+    # Self-made CAs often lack the extensions that Python requires by default.
     tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
     return _require_current_tls(tls)
 
@@ -71,7 +67,7 @@ def allow_legacy_tls(context: ssl.SSLContext) -> None:
     """Also accept the protocols, ciphers and keys of old firmware. The server must still prove its identity."""
     context.minimum_version = ssl.TLSVersion.MINIMUM_SUPPORTED  # SSL 3 stays disabled by the default options.
     context.set_ciphers("DEFAULT:@SECLEVEL=0")  # DEFAULT has no anonymous or unencrypted suites.
-    context.options |= _OP_LEGACY_SERVER_CONNECT
+    context.options |= ssl.OP_LEGACY_SERVER_CONNECT
 
 
 def tls_error(

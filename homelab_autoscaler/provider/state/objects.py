@@ -1,7 +1,5 @@
 """The objects from which the provider answers one call, and the relations between them."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from functools import cached_property, partial
 from typing import TYPE_CHECKING

@@ -5,8 +5,6 @@ is a *placeholder* that names the slot and the claim. The operator also writes t
 without a provider ID. See docs/design/provider.md for the rules on provider IDs and NodeGroupForNode.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, NamedTuple
 

@@ -3,8 +3,6 @@
 Sizes are derived from claims, never from the status of slots. See docs/design/provider.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import IntEnum
 from typing import TYPE_CHECKING, Final, NamedTuple

@@ -3,8 +3,6 @@
 It authenticates with the pod's ServiceAccount, or with a kubeconfig for local testing.
 """
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json
@@ -164,7 +162,7 @@ def _data_or_file(entry: dict[str, Any], key: str, kubeconfig_dir: Path) -> byte
 
 def _tls_context(cafile: str | None = None, cadata: str | None = None) -> ssl.SSLContext:
     tls = ssl.create_default_context(cafile=cafile, cadata=cadata)
-    # Python 3.13 enables strict checks by default, which reject the CA certificates of some clusters.
+    # Python enables strict checks by default, which reject the CA certificates of some clusters.
     tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
     return tls
 
@@ -369,7 +367,7 @@ def _parse_response(
         return bounded_json.read(chunks, _USED_FIELDS, envelope)
     try:
         message = bounded_json.read(chunks, _USED_FIELDS)["message"]
-    except (ValueError, KeyError):
+    except ValueError, KeyError:
         message = response.reason
         response.read()  # The connection is reused.
     raise AgentApiError(response.status, f"{response.status}: {message}")

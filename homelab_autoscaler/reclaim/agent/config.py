@@ -3,8 +3,6 @@
 The manager writes one ConfigMap per node. The file format is that of https://github.com/finos/5-spot.
 """
 
-from __future__ import annotations
-
 import logging
 import re
 import tomllib

@@ -7,8 +7,6 @@ kernel's acknowledgement proves that the subscription works.
 Source: Linux, include/uapi/linux/cn_proc.h and connector.h.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import select

@@ -1,7 +1,5 @@
 """The agent's optional Prometheus endpoint. It avoids the Prometheus client library to save memory."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from http.server import BaseHTTPRequestHandler, HTTPServer

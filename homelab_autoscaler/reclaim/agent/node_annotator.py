@@ -9,8 +9,6 @@ time of the match, so the manager sees a patch that is retried after a lost resp
 All intervals use the monotonic clock. The wall clock may be wrong and is only used for timestamps.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import random

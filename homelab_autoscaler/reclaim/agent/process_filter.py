@@ -6,8 +6,6 @@ and the container runtime are therefore ignored. A container that the owner star
 count as the owner's.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from typing import Final

@@ -5,8 +5,6 @@ handling them would slow down the machine. The watcher is idle while there are n
 idle until `resume` is called, because the owner needs the CPU.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import select

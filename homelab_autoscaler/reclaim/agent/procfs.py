@@ -4,8 +4,6 @@ Names and command lines are bytes, because they are not always valid UTF-8. The 
 point of procfs, normally "/proc".
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import resource

@@ -5,8 +5,6 @@ the ConfigMap that lists the process patterns. The two background threads have s
 blocks the other.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Exponential backoff with jitter for failed lists and watches."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 

@@ -1,10 +1,8 @@
 """The cache, which creates and runs all informers of a process."""
 
-from __future__ import annotations
-
 import random
 import threading
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import structlog
 
@@ -25,7 +23,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.stop import StopSignal
 
-T = TypeVar("T", bound=KubeObject)
 _log = structlog.get_logger("homelab_autoscaler.runtime.cache")
 _RESYNC_CHECK_INTERVAL = 30.0
 """The longest sleep of the resync loop in seconds, so that it notices informers and handlers that are added later."""
@@ -75,7 +72,7 @@ class Cache:
         self._threads: list[threading.Thread] = []
         self._stop: StopSignal | None = None  # None until `run` is called.
 
-    def informer(
+    def informer[T: KubeObject](
         self,
         kind: type[T],
         *,
@@ -108,7 +105,7 @@ class Cache:
                 self._start(informer, self._stop)
             return informer
 
-    def _create_informer(self, kind: type[T], namespace: str | None) -> Informer[T]:
+    def _create_informer[T: KubeObject](self, kind: type[T], namespace: str | None) -> Informer[T]:
         return Informer(
             kind,
             self._make_source(kind, namespace),
@@ -121,7 +118,7 @@ class Cache:
             resync_factor=self._rng.uniform(1 - RESYNC_JITTER, 1 + RESYNC_JITTER),
         )
 
-    def start_watch(
+    def start_watch[T: KubeObject](
         self,
         kind: type[T],
         namespace: str | None,
@@ -157,7 +154,7 @@ class Cache:
         for observer in self._error_observers:
             observer(kind, error)
 
-    def lister(self, kind: type[T], *, namespace: str | None = None) -> Lister[T]:
+    def lister[T: KubeObject](self, kind: type[T], *, namespace: str | None = None) -> Lister[T]:
         """Return the lister of a registered kind. `namespace` selects one of several informers.
 
         Raises:
@@ -165,7 +162,7 @@ class Cache:
         """
         return self.require_informer(kind, namespace=namespace).lister
 
-    def require_informer(self, kind: type[T], *, namespace: str | None = None) -> Informer[T]:
+    def require_informer[T: KubeObject](self, kind: type[T], *, namespace: str | None = None) -> Informer[T]:
         """Return the existing informer of a kind. Raises LookupError in the same cases as `lister`."""
         with self._lock:
             if (kind, namespace) in self._informers:

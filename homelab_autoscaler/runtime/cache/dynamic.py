@@ -1,9 +1,7 @@
 """A watch of a kind that is only known at run time and whose CRD may disappear."""
 
-from __future__ import annotations
-
 from dataclasses import replace
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING
 
 from homelab_api.meta import KubeObject
 from homelab_autoscaler.runtime.cache.event import UpdateEvent
@@ -19,10 +17,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.stop import StopSignal
 
-T = TypeVar("T", bound=KubeObject)
 
-
-class DynamicWatch(Generic[T]):
+class DynamicWatch[T: KubeObject]:
     """An informer that belongs to its caller and ends at its first error. `Cache.start_watch` creates it.
 
     After an error, the kind may be gone or served in other versions, so the caller must look it up again and start a

@@ -1,17 +1,12 @@
 """The events that an informer delivers to its handlers."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import Generic, TypeAlias, TypeVar
 
 from homelab_api.meta import KubeObject
 
-T = TypeVar("T", bound=KubeObject)
-
 
 @dataclass(frozen=True, slots=True)
-class CreateEvent(Generic[T]):
+class CreateEvent[T: KubeObject]:
     """An object was added to the informer's cache.
 
     Attributes:
@@ -23,7 +18,7 @@ class CreateEvent(Generic[T]):
 
 
 @dataclass(frozen=True, slots=True)
-class UpdateEvent(Generic[T]):
+class UpdateEvent[T: KubeObject]:
     """A cached object was updated or resynced.
 
     The UIDs differ if the watch missed that the object was deleted and created again.
@@ -39,7 +34,7 @@ class UpdateEvent(Generic[T]):
 
 
 @dataclass(frozen=True, slots=True)
-class DeleteEvent(Generic[T]):
+class DeleteEvent[T: KubeObject]:
     """An object was deleted.
 
     Attributes:
@@ -51,4 +46,4 @@ class DeleteEvent(Generic[T]):
     state_unknown: bool = False
 
 
-Event: TypeAlias = CreateEvent[T] | UpdateEvent[T] | DeleteEvent[T]
+type Event[T: KubeObject] = CreateEvent[T] | UpdateEvent[T] | DeleteEvent[T]

@@ -1,25 +1,21 @@
 """Secondary indexes, which map a computed value to the keys of the objects that have it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
-from typing import Generic, TypeAlias, TypeVar
 
 import structlog
 
 from homelab_api.meta import KubeObject
 
-T = TypeVar("T", bound=KubeObject)
-Indexer: TypeAlias = Callable[[T], Iterable[str]]
+type Indexer[T: KubeObject] = Callable[[T], Iterable[str]]
 """Returns the values under which an object is indexed."""
-_OrderedKeys: TypeAlias = dict[str, None]
+type _OrderedKeys = dict[str, None]
 """A set of object keys. Unlike a `set`, a dict keeps the insertion order."""
 NAMESPACE_INDEX = "namespace"
 """A reserved index name. The store maintains this index itself."""
 _log = structlog.get_logger("homelab_autoscaler.runtime.index")
 
 
-class _Index(Generic[T]):
+class _Index[T: KubeObject]:
     """One index. For example, an index of pods by node maps the value "node-1" to the keys of the pods on that node."""
 
     def __init__(self, name: str, function: Indexer[T]) -> None:
@@ -61,7 +57,7 @@ class _Index(Generic[T]):
             del self._values_by_key[key]
 
 
-class Indices(Generic[T]):
+class Indices[T: KubeObject]:
     """The named indexes of a store. Not thread-safe: the store's lock protects them."""
 
     def __init__(self, indexers: Mapping[str, Indexer[T]]) -> None:

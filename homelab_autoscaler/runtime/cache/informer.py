@@ -1,9 +1,7 @@
 """The informer, which caches one kind and notifies event handlers of changes."""
 
-from __future__ import annotations
-
 import threading
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING
 
 from homelab_api.meta import JsonObject, KubeObject
 from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, Event, UpdateEvent
@@ -22,13 +20,12 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.stop import StopSignal
 
-T = TypeVar("T", bound=KubeObject)
 _MIN_RESYNC_SECONDS = 1.0
 START_TIMEOUT = 5.0
 """Seconds for which a read through the lister waits for the informer to start."""
 
 
-class Informer(Generic[T]):
+class Informer[T: KubeObject]:
     """Keeps a store in sync with the API server and notifies handlers of changes.
 
     Guarantees:

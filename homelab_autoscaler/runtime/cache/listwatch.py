@@ -1,7 +1,5 @@
 """The `ListWatch` interface that a reflector reads, and its implementation for an API server."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple, Protocol

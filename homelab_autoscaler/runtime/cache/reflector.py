@@ -16,8 +16,6 @@ bookmark with the `INITIAL_EVENTS_END` annotation.
 | An event is malformed or has another kind | Count and skip it |
 """
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol
@@ -343,7 +341,7 @@ class Reflector:
         session = _WatchSession(self, streaming_list=initial_events, replaying=version in {_MOST_RECENT, _ANY_VERSION})
         try:
             self._run_session(session, version, stop)
-        except (BadRequestError, InvalidError, ForbiddenError):
+        except BadRequestError, InvalidError, ForbiddenError:
             raise  # Not wrapped, because `_try_streaming_list` treats these as "not supported".
         except ApiError as error:
             if not session.is_listing:

@@ -4,12 +4,10 @@ Each handler has its own buffer and thread, so a slow handler cannot block the i
 "direct" handler is called in the informer's thread instead, which avoids a thread switch for very fast handlers.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING
 
 import structlog
 
@@ -22,13 +20,12 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.stop import StopSignal
 
-T = TypeVar("T", bound=KubeObject)
-Handler = Callable[[Event[T]], None]
+type Handler[T: KubeObject] = Callable[[Event[T]], None]
 _PAUSE_AFTER_ERROR_SECONDS = 1.0
 _log = structlog.get_logger("homelab_autoscaler.runtime.informer")
 
 
-class Registration(Generic[T]):
+class Registration[T: KubeObject]:
     """An event handler that is registered with an informer.
 
     The buffer is unbounded, so a handler should do no more than compute keys and enqueue them.
@@ -168,10 +165,10 @@ class Registration(Generic[T]):
             self._condition.notify_all()
 
 
-def _key(event: Event[T]) -> tuple[str, str]:
+def _key[T: KubeObject](event: Event[T]) -> tuple[str, str]:
     obj = event.new if isinstance(event, UpdateEvent) else event.object
     return obj.namespace, obj.name
 
 
-def _is_initial(event: Event[T]) -> bool:
+def _is_initial[T: KubeObject](event: Event[T]) -> bool:
     return isinstance(event, CreateEvent) and event.initial

@@ -1,10 +1,8 @@
 """The store that holds the cached objects of one kind, and the lister through which reconcilers read them."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterable, Mapping
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING
 
 from homelab_api.meta import JsonObject, KubeObject
 from homelab_autoscaler.runtime.cache.indexers import NAMESPACE_INDEX, Indexer, Indices
@@ -13,7 +11,6 @@ from homelab_autoscaler.runtime.client.objects import is_older
 if TYPE_CHECKING:
     import builtins  # Inside a class with a `list` method, annotations need `builtins.list` for the type.
 
-T = TypeVar("T", bound=KubeObject)
 Transform = Callable[[JsonObject], JsonObject]
 """A function that an informer applies to each object before it decodes and stores the object."""
 
@@ -23,7 +20,7 @@ def object_key(namespace: str | None, name: str) -> str:
     return f"{namespace}/{name}" if namespace else name
 
 
-class Store(Generic[T]):
+class Store[T: KubeObject]:
     """The objects of one kind, by key and by index. Every method is atomic and thread-safe.
 
     Reads return a consistent snapshot, which can lag behind the API server. See `version`.
@@ -156,7 +153,7 @@ class CacheNotStartedError(RuntimeError):
     """The cache was read before it was started, when an empty result would be misleading."""
 
 
-class Lister(Generic[T]):
+class Lister[T: KubeObject]:
     """Reads objects of one kind from the cache. The objects are shared and must not be modified.
 
     Until the informer has synced, results can be incomplete, so controllers wait for the sync. A read before the

@@ -1,7 +1,5 @@
 """Certificates for a server that authenticates its clients (mutual TLS)."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final

@@ -1,7 +1,5 @@
 """Create a CA, issue certificates and decide when to renew them. This module does no I/O."""
 
-from __future__ import annotations
-
 import ipaddress
 from dataclasses import dataclass
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Certificates for the HTTPS servers, rotated without a restart. They are self-issued or read from mounted files."""
 
-from __future__ import annotations
-
 import base64
 import ssl
 import tempfile

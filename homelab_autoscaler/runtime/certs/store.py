@@ -1,7 +1,5 @@
 """Read and write the Secrets that hold certificates. Several replicas may do so at the same time."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.core import Secret
@@ -46,7 +44,7 @@ class SecretStore:
                 return self._client.create(Secret(metadata=metadata, type=self._type, data=data))
             patch = MergePatch({"metadata": {"resourceVersion": previous_version}, "data": data})
             return self._client.patch(Secret, name, self._namespace, patch)
-        except (AlreadyExistsError, ConflictError, TransportError):
+        except AlreadyExistsError, ConflictError, TransportError:
             # If the Secret has changed, another replica wrote first, or this write succeeded and its response was lost.
             current = self.read(name)
             if current is None or current.metadata.resource_version == previous_version:
@@ -58,5 +56,5 @@ def read_entry(secret: Secret | None, key: str) -> bytes:
     """Return a decoded entry, or b"" if it is missing or malformed."""
     try:
         return secret.decode_entry(key) if secret else b""
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return b""

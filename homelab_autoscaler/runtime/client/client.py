@@ -1,11 +1,9 @@
 """A typed client that always calls the API server. For cached reads, use a `Lister`."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from dataclasses import dataclass
 from datetime import datetime
-from typing import TYPE_CHECKING, Generic, Literal, TypeVar
+from typing import TYPE_CHECKING, Literal
 
 from homelab_api.meta import JsonObject, KubeObject
 from homelab_autoscaler.runtime.client.decoding import MAX_BUFFERED_BYTES, UnreadableObserver, parse_document, to_model
@@ -33,7 +31,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.client.config import ClientConfig
     from homelab_autoscaler.runtime.clock import Clock
 
-T = TypeVar("T", bound=KubeObject)
 Propagation = Literal["Background", "Foreground", "Orphan"]
 PAGE_SIZE = 100
 _SMALL_PAGE_SIZE = 4
@@ -43,7 +40,7 @@ _MAX_BOUNDED_LIST_BYTES = 8 * 1024 * 1024
 
 
 @dataclass(frozen=True, slots=True)
-class ObjectList(Generic[T]):
+class ObjectList[T: KubeObject]:
     """The result of a list request, which is a consistent snapshot.
 
     Attributes:
@@ -105,7 +102,7 @@ class Client:
     def transport(self, transport: Transport) -> None:
         self._sender.transport = transport
 
-    def get(self, kind: type[T], name: str, namespace: str | None = None) -> T:
+    def get[T: KubeObject](self, kind: type[T], name: str, namespace: str | None = None) -> T:
         """Get one object.
 
         Raises:
@@ -116,7 +113,7 @@ class Client:
         request_info = RequestInfo("get", kind, namespace or "", name)
         return self._decode(kind, self._request_json(request_info, "GET", object_path(kind.resource, name, namespace)))
 
-    def list(
+    def list[T: KubeObject](
         self,
         kind: type[T],
         namespace: str | None = None,
@@ -159,7 +156,7 @@ class Client:
             page = self._request_json(request_info, "GET", with_query(path, selectors))
             return ObjectList(list(decode(page)), page["metadata"].get("resourceVersion", ""))
 
-    def list_bounded(self, kind: type[T], field_selector: str, *, resume: bool = False) -> ObjectList[T]:
+    def list_bounded[T: KubeObject](self, kind: type[T], field_selector: str, *, resume: bool = False) -> ObjectList[T]:
         """List objects in all namespaces, but read only a limited number of bytes. Use this if tenants create them.
 
         Args:
@@ -185,7 +182,9 @@ class Client:
             return part
         raise IncompleteListError(f"the {kind.resource.plural} are too large or too many to read at once", part.items)
 
-    def _list_part(self, kind: type[T], field_selector: str, token: str | None) -> tuple[ObjectList[T], str | None]:
+    def _list_part[T: KubeObject](
+        self, kind: type[T], field_selector: str, token: str | None
+    ) -> tuple[ObjectList[T], str | None]:
         """Read pages up to `_MAX_BOUNDED_LIST_BYTES`. Return their objects, and the continue token if more remain."""
         request_info, path = RequestInfo("list", kind, ""), collection_path(kind.resource, None)
         limit, size = PAGE_SIZE, 0
@@ -224,7 +223,7 @@ class Client:
             if token is None:
                 return
 
-    def create(self, obj: T) -> T:
+    def create[T: KubeObject](self, obj: T) -> T:
         """Create an object in the namespace that its metadata specifies.
 
         Raises:
@@ -234,7 +233,7 @@ class Client:
         """
         return self.create_json(type(obj), obj.to_json(), obj.metadata.namespace)
 
-    def create_json(
+    def create_json[T: KubeObject](
         self, kind: type[T], body: JsonObject, namespace: str | None, *, dry_run: bool = False, strict: bool = False
     ) -> T:
         """Create an object from JSON, which can contain fields that the model lacks. See `create` for errors.
@@ -256,7 +255,7 @@ class Client:
             self._notify_object_written(kind, created)
         return created
 
-    def update(self, obj: T) -> T:
+    def update[T: KubeObject](self, obj: T) -> T:
         """Replace the whole object with a PUT request.
 
         Fields that the model lacks are lost, so prefer `patch` unless the model is complete.
@@ -272,7 +271,7 @@ class Client:
         self._notify_object_written(type(obj), updated)
         return updated
 
-    def patch(
+    def patch[T: KubeObject](
         self,
         kind: type[T],
         name: str,
@@ -312,7 +311,7 @@ class Client:
             self._notify_object_written(kind, patched)
         return patched
 
-    def patch_status(self, current: T, status: JsonObject, *, resource_version: str | None = None) -> T:
+    def patch_status[T: KubeObject](self, current: T, status: JsonObject, *, resource_version: str | None = None) -> T:
         """Merge-patch the status subresource, unless the patch would not change `current`.
 
         `current` may come from the cache. If it is stale, the worst case is a redundant write, or a skipped write
@@ -337,7 +336,7 @@ class Client:
             type(current), current.name, current.metadata.namespace, MergePatch(body), subresource="status"
         )
 
-    def delete(
+    def delete[T: KubeObject](
         self,
         kind: type[T],
         name: str,
@@ -451,7 +450,7 @@ class Client:
         """Stop retrying requests and close the idle connections."""
         self._sender.close()
 
-    def _decode(self, kind: type[T], body: JsonObject) -> T:
+    def _decode[T: KubeObject](self, kind: type[T], body: JsonObject) -> T:
         obj = to_model(kind, body, self._unreadable_observers)
         if obj is None:
             name = (body.get("metadata") or {}).get("name")

@@ -4,8 +4,6 @@ The `kubernetes` package handles token files, exec plugins, client certificates,
 only when needed, because importing it is slow.
 """
 
-from __future__ import annotations
-
 import copy
 import os
 from dataclasses import dataclass, field, replace

@@ -5,12 +5,10 @@ are parsed with orjson. All others go through `bounded_json`, which keeps only t
 of the kind. An object that loses something that the operator needs has `metadata.unreadable_field` set.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache
 from itertools import chain
-from typing import TYPE_CHECKING, Any, Final, TypeVar, get_args, get_origin
+from typing import TYPE_CHECKING, Any, Final, get_args, get_origin
 
 import orjson
 from pydantic import BaseModel, ValidationError
@@ -26,7 +24,6 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import JsonObject
 
-T = TypeVar("T", bound=KubeObject)
 MAX_BUFFERED_BYTES: Final = 2 * 1024 * 1024
 """The most that is read of a response before it is parsed. A page of 100 ordinary pods fits."""
 _MAX_BUFFERED_VALUES: Final = 150_000
@@ -72,7 +69,7 @@ def parse_document(
         raise TransportError(f"the response for {kind.resource.group_resource} is not JSON: {error}") from error
 
 
-def to_model(kind: type[T], body: JsonObject, observers: Iterable[UnreadableObserver] = ()) -> T | None:
+def to_model[T: KubeObject](kind: type[T], body: JsonObject, observers: Iterable[UnreadableObserver] = ()) -> T | None:
     """Validate an object from `parse_document`, dropping invalid values.
 
     Returns:

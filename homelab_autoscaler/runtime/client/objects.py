@@ -1,8 +1,6 @@
 """Common requests for a single object. All of them bypass the cache and can raise `ApiError`."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import TYPE_CHECKING, Protocol
 
 from homelab_api.meta import KubeObject
 from homelab_autoscaler.runtime.client.patch import MergePatch
@@ -13,17 +11,17 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.runtime.client.client import Client
 
-T = TypeVar("T", bound=KubeObject)
-
 
 class ObjectReader(Protocol):
     """The part of `Client` that reads one object."""
 
-    def get(self, kind: type[T], name: str, namespace: str | None = None) -> T:
+    def get[T: KubeObject](self, kind: type[T], name: str, namespace: str | None = None) -> T:
         """Read an object from the API server."""
 
 
-def get_or_none(client: ObjectReader, kind: type[T], name: str, namespace: str | None = None) -> T | None:
+def get_or_none[T: KubeObject](
+    client: ObjectReader, kind: type[T], name: str, namespace: str | None = None
+) -> T | None:
     """Read an object. Return None if it does not exist, or if the name is empty."""
     try:
         return client.get(kind, name, namespace) if name else None
@@ -31,13 +29,13 @@ def get_or_none(client: ObjectReader, kind: type[T], name: str, namespace: str |
         return None
 
 
-def reread(client: ObjectReader, obj: T) -> T | None:
+def reread[T: KubeObject](client: ObjectReader, obj: T) -> T | None:
     """Read an object again. Return None if it was deleted, even if a new object has its name."""
     current = get_or_none(client, type(obj), obj.name, obj.namespace or None)
     return current if current is not None and current.uid == obj.uid else None
 
 
-def patch_metadata(client: Client, obj: T, metadata: Mapping[str, object], **fields: object) -> T:
+def patch_metadata[T: KubeObject](client: Client, obj: T, metadata: Mapping[str, object], **fields: object) -> T:
     """Send a merge patch for the metadata and any other top-level `fields`. Return the updated object.
 
     Raises:
@@ -58,14 +56,14 @@ def is_older(version: str, than: str) -> bool:
     return int(version) < int(than)
 
 
-def add_finalizer(client: Client, obj: T, finalizer: str, **metadata: object) -> T:
+def add_finalizer[T: KubeObject](client: Client, obj: T, finalizer: str, **metadata: object) -> T:
     """Add the finalizer and write `metadata` in one patch. See `patch_metadata`."""
     return patch_metadata(
         client, obj, {"uid": obj.uid, "finalizers": [*obj.metadata.finalizers, finalizer], **metadata}
     )
 
 
-def remove_finalizer(client: Client, obj: T, finalizer: str) -> T:
+def remove_finalizer[T: KubeObject](client: Client, obj: T, finalizer: str) -> T:
     """Remove the finalizer. See `patch_metadata`."""
     kept = [entry for entry in obj.metadata.finalizers if entry != finalizer]
     return patch_metadata(client, obj, {"uid": obj.uid, "finalizers": kept or None})

@@ -3,10 +3,8 @@
 A patch type is `repeatable` if it is idempotent, so that the client may send it again after a lost response.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, ClassVar, TypeAlias
+from typing import TYPE_CHECKING, ClassVar
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
@@ -60,7 +58,7 @@ class ApplyPatch:
     repeatable: ClassVar[bool] = True
 
 
-Patch: TypeAlias = MergePatch | JsonPatch | StrategicMergePatch | ApplyPatch
+type Patch = MergePatch | JsonPatch | StrategicMergePatch | ApplyPatch
 
 
 def merge(target: object, patch: object) -> object:

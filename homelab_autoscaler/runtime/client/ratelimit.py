@@ -1,7 +1,5 @@
 """A thread-safe token bucket rate limiter."""
 
-from __future__ import annotations
-
 import threading
 from typing import TYPE_CHECKING
 

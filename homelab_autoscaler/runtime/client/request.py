@@ -1,7 +1,5 @@
 """Describes API requests: their URL paths, and the records that `Client` passes to its callbacks."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Final, NamedTuple

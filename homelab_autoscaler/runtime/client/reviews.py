@@ -1,7 +1,5 @@
 """The kinds with which a client asks the API server to authenticate or authorize a user, or to issue a token."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from pydantic import Field

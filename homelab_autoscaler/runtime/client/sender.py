@@ -1,7 +1,5 @@
 """Sends the requests of a `Client`, and retries those that are safe to repeat."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass
 from typing import TYPE_CHECKING

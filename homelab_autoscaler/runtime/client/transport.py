@@ -4,8 +4,6 @@
 `Sender` adds the retries.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ssl
 import threading
@@ -57,7 +55,7 @@ class Reply(NamedTuple):
     status: int
     headers: Mapping[str, str]
     body: bytes
-    rest: Generator[bytes, None, None] | None = None
+    rest: Generator[bytes] | None = None
 
     def close(self) -> None:
         """Discard the unread part of the body."""
@@ -176,7 +174,7 @@ class Transport:
             preload_content=False,
         )
 
-    def _read_rest(self, response: urllib3.BaseHTTPResponse, method: str, target: str) -> Generator[bytes, None, None]:
+    def _read_rest(self, response: urllib3.BaseHTTPResponse, method: str, target: str) -> Generator[bytes]:
         try:
             yield b""
             with self._translating_errors(method, target):

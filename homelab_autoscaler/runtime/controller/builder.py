@@ -1,8 +1,6 @@
 """A builder that defines which kind a controller reconciles and which events trigger it."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from homelab_api.meta import KubeObject
 from homelab_autoscaler.runtime.controller.controller import DEFAULT_RESYNC, ControllerSpec, WatchSpec
@@ -17,8 +15,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.manager import Manager
     from homelab_autoscaler.runtime.queue import ExponentialLimiter
 
-T = TypeVar("T", bound=KubeObject)
-
 
 class ControllerBuilder:
     """Builds one controller and adds it to a manager.
@@ -32,7 +28,7 @@ class ControllerBuilder:
         self._manager = manager
         self._spec = ControllerSpec(name)
 
-    def for_(
+    def for_[T: KubeObject](
         self, kind: type[T], predicate: Predicate | None = None, *, namespace: str | None = None
     ) -> ControllerBuilder:
         """Set the kind to reconcile. An event for an object of this kind enqueues that object.
@@ -74,7 +70,7 @@ class ControllerBuilder:
         self._spec.watches.append(WatchSpec(kind, mapper, predicate, namespace))
         return self
 
-    def watches(
+    def watches[T: KubeObject](
         self,
         kind: type[T],
         map_object: Callable[[T], Iterable[Request]],

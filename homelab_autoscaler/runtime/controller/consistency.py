@@ -4,8 +4,6 @@ With a stale cache, a reconcile could create an object twice or undo its own cha
 resourceVersion of each write, and the next reconcile of the same object waits until the informer has reached it.
 """
 
-from __future__ import annotations
-
 import threading
 from contextvars import ContextVar
 from dataclasses import dataclass, field

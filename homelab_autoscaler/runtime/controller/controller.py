@@ -1,7 +1,5 @@
 """The interface of a controller, and the spec that describes what it watches. The implementation is in `runner.py`."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Protocol
 

@@ -1,9 +1,7 @@
 """Functions that map an informer event to the reconcile requests to enqueue."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from homelab_autoscaler.runtime.cache.event import UpdateEvent
 from homelab_autoscaler.runtime.controller.reconcile import Request
@@ -12,7 +10,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import KubeObject
     from homelab_autoscaler.runtime.cache.event import Event
 
-EventMapper: TypeAlias = Callable[["Event[Any]"], Iterable[Request]]
+type EventMapper = Callable[[Event[Any]], Iterable[Request]]
 
 
 def request_for(obj: KubeObject) -> Request:

@@ -1,16 +1,14 @@
 """Predicates, which filter the events that trigger a reconcile. They do not affect what the cache stores."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from homelab_autoscaler.runtime.cache.event import UpdateEvent
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime.cache.event import Event
 
-Predicate: TypeAlias = Callable[["Event[Any]"], bool]
+type Predicate = Callable[[Event[Any]], bool]
 
 
 def any_of(*predicates: Predicate) -> Predicate:

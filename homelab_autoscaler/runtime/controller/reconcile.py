@@ -1,7 +1,5 @@
 """The `Reconciler` interface, with its request and result types."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol
 

@@ -13,8 +13,6 @@ The `result` label is that of the reconcile counter. An exception that indicates
 TypeError, also increments the panic counter, which is the equivalent of a Go panic in controller-runtime.
 """
 
-from __future__ import annotations
-
 import random
 import threading
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """Accepts TCP connections on an event loop, with a limit that one client cannot use to lock out the others."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections import Counter

@@ -1,7 +1,5 @@
 """The server for health probes and Prometheus metrics."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
 from functools import partial

@@ -9,8 +9,6 @@ IPv6 support is detected by trying it, because it can fail in three places: crea
 mode, or binding the address.
 """
 
-from __future__ import annotations
-
 import errno
 import socket
 from contextlib import suppress

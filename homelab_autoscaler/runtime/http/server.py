@@ -4,8 +4,6 @@ Each connection serves one request. Otherwise aiohttp would queue up to 32 pipel
 proxy that disagrees about where a body ends could pass on its rest as a second request.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import re

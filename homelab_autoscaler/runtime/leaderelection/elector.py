@@ -4,8 +4,6 @@ A Lease expires when it has not changed for its duration, measured on the local 
 machines are never compared, so only a difference in clock rate affects the safety margins.
 """
 
-from __future__ import annotations
-
 import random
 import socket
 import uuid
@@ -197,7 +195,7 @@ class LeaderElector:
             return False
         try:
             renewed = self._patch(lease, {"renewTime": format_micro_time(self._clock.now())})
-        except (ConflictError, NotFoundError):
+        except ConflictError, NotFoundError:
             return False
         self._record_renewal(renewed, attempt_started)
         return True
@@ -226,7 +224,7 @@ class LeaderElector:
             self.leadership.vacant_since = lease.spec.renew_time
         try:
             acquired = self._patch(lease, spec)
-        except (ConflictError, NotFoundError):
+        except ConflictError, NotFoundError:
             return False
         self._record_renewal(acquired, attempt_started)
         return True

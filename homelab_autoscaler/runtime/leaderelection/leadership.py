@@ -1,7 +1,5 @@
 """The leadership state of this process."""
 
-from __future__ import annotations
-
 import threading
 from typing import TYPE_CHECKING
 

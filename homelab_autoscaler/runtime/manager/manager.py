@@ -1,7 +1,5 @@
 """The manager, which starts and stops all components in the right order."""
 
-from __future__ import annotations
-
 import threading
 from typing import TYPE_CHECKING
 

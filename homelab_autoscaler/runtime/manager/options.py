@@ -1,7 +1,5 @@
 """The options of a manager, and the `Runnable` interface."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NoReturn, Protocol
 

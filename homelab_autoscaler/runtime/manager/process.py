@@ -1,7 +1,5 @@
 """Runs a manager as the main task of a process, with signal handling."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import sys

@@ -3,8 +3,6 @@
 As in controller-runtime, a runnable is a long-running part of the manager, such as a controller or a server.
 """
 
-from __future__ import annotations
-
 import threading
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """The `workqueue_*` metrics, with the names and labels of client-go."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from prometheus_client import Counter, Gauge, Histogram

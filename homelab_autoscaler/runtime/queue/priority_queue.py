@@ -1,11 +1,9 @@
 """The work queue of a controller. Priorities let real changes overtake the initial list and resyncs."""
 
-from __future__ import annotations
-
 import heapq
 import itertools
 import threading
-from typing import TYPE_CHECKING, Final, Generic, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.runtime.queue.metrics import QueueMetrics, WorkqueueMetrics
 
@@ -14,7 +12,6 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.runtime.clock import Clock
 
-K = TypeVar("K", bound="Hashable")
 _STALE_ITEMS_ALLOWED: Final = 64
 """The number of stale heap items that are always tolerated before the heap is compacted."""
 
@@ -23,7 +20,7 @@ class QueueShutDown(Exception):  # noqa: N818 - the normal way for a worker to e
     """The queue has been shut down."""
 
 
-class ExponentialLimiter(Generic[K]):
+class ExponentialLimiter[K: "Hashable"]:
     """A delay that doubles from `base` to `cap` seconds. Failures are counted separately for each key."""
 
     def __init__(self, base: float = 0.005, cap: float = 60.0) -> None:
@@ -53,7 +50,7 @@ class ExponentialLimiter(Generic[K]):
             return self._failures.get(key, 0)
 
 
-class _Entry(Generic[K]):
+class _Entry[K: "Hashable"]:
     """A queued key.
 
     Attributes:
@@ -74,7 +71,7 @@ class _Entry(Generic[K]):
         self.parked = False
 
 
-class PriorityQueue(Generic[K]):
+class PriorityQueue[K: "Hashable"]:
     """A work queue that is ordered by priority and then by insertion, with delays and rate limiting.
 
     A key is processed by only one worker at a time. If it is added meanwhile, it is processed once more afterwards.

@@ -3,11 +3,9 @@
 Not thread-safe. The tables store 64-bit hashes instead of texts to save memory. A collision would merge two events.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING
 
 from homelab_autoscaler.runtime.client.ratelimit import TokenBucket
 
@@ -18,7 +16,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.recorder.model import ObjectReference
 
-V = TypeVar("V")
 COMBINED_PREFIX = "(combined from similar events): "
 
 
@@ -41,7 +38,7 @@ class CorrelatorOptions:
     refill: float = 300.0
 
 
-class LruTable(Generic[V]):
+class LruTable[V]:
     """A mapping with a fixed capacity that evicts the least recently used entry."""
 
     def __init__(self, size: int) -> None:

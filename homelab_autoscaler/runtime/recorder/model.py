@@ -1,7 +1,5 @@
 """The fields of a core/v1 Event that the operator reads or writes."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from pydantic import Field

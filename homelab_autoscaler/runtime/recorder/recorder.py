@@ -1,7 +1,5 @@
 """The event recorder, which writes Kubernetes Events in the background."""
 
-from __future__ import annotations
-
 import random
 import threading
 from collections import deque

@@ -1,7 +1,5 @@
 """Writes core/v1 Events to the API server."""
 
-from __future__ import annotations
-
 import hashlib
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Reports the objects that could not be read completely."""
 
-from __future__ import annotations
-
 import math
 import threading
 from typing import TYPE_CHECKING, Final

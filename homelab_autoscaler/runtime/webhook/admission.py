@@ -1,19 +1,15 @@
 """The request and response types of admission webhooks, and their AdmissionReview encoding."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Literal, TypeAlias, TypeVar
+from typing import Literal
 
 import orjson
 from pydantic import ValidationError
 
 from homelab_api.meta import JsonObject, KubeObject, abbreviate
 
-T = TypeVar("T", bound=KubeObject)
-V = TypeVar("V")
 Operation = Literal["CREATE", "UPDATE", "DELETE", "CONNECT"]
 API_VERSION = "admission.k8s.io/v1"
 _MAX_CAUSES = 100
@@ -129,7 +125,7 @@ class AdmissionRequest:
     old_object: JsonObject | None = None
     options: JsonObject = field(default_factory=dict)
 
-    def decode(self, kind: type[T]) -> T:
+    def decode[T: KubeObject](self, kind: type[T]) -> T:
         """Parse the new object as `kind`.
 
         Raises:
@@ -137,7 +133,7 @@ class AdmissionRequest:
         """
         return _decode(self.object, kind, "object")
 
-    def decode_old(self, kind: type[T]) -> T:
+    def decode_old[T: KubeObject](self, kind: type[T]) -> T:
         """Parse the existing object as `kind`. Raises the same error as `decode`."""
         return _decode(self.old_object, kind, "oldObject")
 
@@ -150,10 +146,10 @@ class UnreadableObjectError(Exception):
         self.causes = tuple(causes)
 
 
-AdmissionHandler: TypeAlias = Callable[[AdmissionRequest], Decision]
+type AdmissionHandler = Callable[[AdmissionRequest], Decision]
 
 
-def _decode(body: JsonObject | None, kind: type[T], field_name: str) -> T:
+def _decode[T: KubeObject](body: JsonObject | None, kind: type[T], field_name: str) -> T:
     if body is None:
         raise UnreadableObjectError(f"the review has no {field_name}")
     try:
@@ -215,7 +211,7 @@ def read_review(body: bytes) -> AdmissionRequest:
     )
 
 
-def _field(parent: JsonObject, key: str, expected: type[V]) -> V:
+def _field[V](parent: JsonObject, key: str, expected: type[V]) -> V:
     """Return a field of a review, or an empty value if it is missing."""
     value = parent.get(key) or expected()
     if not isinstance(value, expected):

@@ -8,8 +8,6 @@ JSON tokens are limited as well as bytes, because a two-byte value can take a hu
 is *large* if it has many of either. Large reviews are read and validated one at a time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from concurrent.futures import ThreadPoolExecutor

@@ -8,8 +8,6 @@ values that the controller should store there.
 
 # ruff: noqa: ARG002 - the default methods ignore their arguments
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import TYPE_CHECKING, Protocol

@@ -1,7 +1,5 @@
 """The backend that replaces the Cluster API backend when the cluster-api component is not installed."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition

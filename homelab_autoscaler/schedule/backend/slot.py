@@ -6,8 +6,6 @@ reports its state, and returns a reclaimed machine when an automatic return is d
 If several ScheduledMachines refer to one slot, the slot *follows* the oldest one. See docs/design/schedules.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition

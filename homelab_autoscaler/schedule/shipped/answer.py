@@ -1,9 +1,7 @@
 """The answer of a schedule provider, and how it is recorded in the status."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import find_condition, merge_conditions, new_condition
 from homelab_api.spotschedules.v1alpha1 import (
@@ -18,7 +16,7 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import Condition, JsonObject
 
-ShippedSchedule: TypeAlias = TimeBasedSpotSchedule | PrometheusSpotSchedule
+type ShippedSchedule = TimeBasedSpotSchedule | PrometheusSpotSchedule
 
 
 @dataclass(frozen=True, slots=True)

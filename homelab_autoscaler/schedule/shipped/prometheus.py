@@ -4,8 +4,6 @@ No message contains the server's reply, which is untrusted, or its address or cr
 need not know. See https://prometheus.io/docs/prometheus/latest/querying/api/#instant-queries.
 """
 
-from __future__ import annotations
-
 import math
 from contextlib import closing
 from dataclasses import dataclass

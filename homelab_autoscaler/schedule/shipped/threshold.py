@@ -1,7 +1,5 @@
 """Turns the value of a PrometheusSpotSchedule's query into its answer. All functions are pure."""
 
-from __future__ import annotations
-
 import re
 from decimal import Decimal
 from typing import TYPE_CHECKING

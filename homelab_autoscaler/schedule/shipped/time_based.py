@@ -1,7 +1,5 @@
 """Evaluates a TimeBasedSpotSchedule. All functions are pure."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.spotschedules.v1alpha1 import ScheduleProviderReason

@@ -1,7 +1,5 @@
 """Explains why a Cluster API ("capi") machine, which has no slot, is in or out of the cluster."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from typing import TYPE_CHECKING

@@ -3,8 +3,6 @@
 `explain -v` and the web UI show these lines. See docs/design/decision-rules.md for the rules.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names

@@ -1,7 +1,5 @@
 """The parts of a machine's explanation that follow from its pool's wake on demand, UPS and maintenance settings."""
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """Follows `spec.dependsOn` in both directions. Each machine is named once, even in a cycle."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import DisplayStatus

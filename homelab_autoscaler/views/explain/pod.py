@@ -1,7 +1,5 @@
 """Explains why a pod does or does not wake a machine. `WakePlanner` decides, and this module adds the fixes."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 

@@ -3,8 +3,6 @@
 The `explain` command and the web UI show the result. `details` adds the internals.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import sanitize_message

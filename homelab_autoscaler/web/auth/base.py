@@ -1,7 +1,5 @@
 """The interface of the authentication modes, and the header parsing that they share."""
 
-from __future__ import annotations
-
 import hmac
 import re
 from abc import ABC, abstractmethod

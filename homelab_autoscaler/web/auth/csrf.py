@@ -4,8 +4,6 @@ Every write must pass two independent checks. The browser must not report anothe
 the session's CSRF token, or JSON, which a browser sends to another origin only after a CORS preflight request.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import TYPE_CHECKING, Any, Final
 

@@ -5,8 +5,6 @@ are derived from the request, so a change to an action cannot bypass them. The a
 `install/policies/users.py` see only the ServiceAccount, so their custom verbs are checked here too.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final

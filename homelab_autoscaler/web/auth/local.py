@@ -1,7 +1,5 @@
 """The two modes for a loopback address: read-only without a login, and the kubeconfig behind a secret."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 from contextlib import nullcontext, suppress

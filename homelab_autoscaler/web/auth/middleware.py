@@ -1,7 +1,5 @@
 """The one place where every request of the web UI is authenticated and every write is checked for forgery."""
 
-from __future__ import annotations
-
 import logging
 import re
 from typing import TYPE_CHECKING, Final

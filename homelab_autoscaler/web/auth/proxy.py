@@ -1,7 +1,5 @@
 """Users whom a forward-auth proxy has authenticated, for example with Authelia, Authentik or oauth2-proxy."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """The session cookie of the operator's web UI, and the key that encrypts it."""
 
-from __future__ import annotations
-
 import secrets
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """Sign-in with a one-time code or a Kubernetes token. The token is then kept in the encrypted session cookie."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from http import HTTPStatus

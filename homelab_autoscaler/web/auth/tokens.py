@@ -1,13 +1,11 @@
 """Users who present a Kubernetes token. A TokenReview identifies them, and their actions are sent with that token."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import re
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import structlog
 from aiohttp import web
@@ -31,7 +29,6 @@ if TYPE_CHECKING:
 
 _log = structlog.get_logger("homelab_autoscaler.web")
 
-T = TypeVar("T")
 _NAMESPACE: Final = re.compile("[-a-z0-9]{0,63}")
 _TOKEN_CACHE_SIZE: Final = 512
 _REVIEW_LOCK_TIMEOUT: Final = 5.0
@@ -115,7 +112,7 @@ class ClusterUser(User):
         return self._cluster.reviewer.is_allowed(self._subject, access)
 
 
-async def run_in_turn(lock: asyncio.Lock, review: Callable[[], Awaitable[T]]) -> T | None:
+async def run_in_turn[T](lock: asyncio.Lock, review: Callable[[], Awaitable[T]]) -> T | None:
     """Run a review while holding the lock. Return None if other reviews hold the lock for too long."""
     try:
         async with asyncio.timeout(_REVIEW_LOCK_TIMEOUT):

@@ -1,7 +1,5 @@
 """A user of the web UI, and the cache of the API server's decisions about users."""
 
-from __future__ import annotations
-
 import threading
 from dataclasses import asdict, replace
 from typing import TYPE_CHECKING, Final, NamedTuple

@@ -3,8 +3,6 @@
 The names and docstrings of the models and their fields appear in the OpenAPI description.
 """
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Annotated, Any, Final, Self
@@ -112,7 +110,7 @@ class _TimedBody(ActionBody):
         try:
             local = datetime.fromisoformat(text).replace(tzinfo=zone, fold=1)
             exists = local.astimezone(UTC).astimezone(zone) == local
-        except (ValueError, OverflowError):
+        except ValueError, OverflowError:
             return text  # A time of day, or an invalid date that the caller reports.
         if not exists:
             raise InvalidInputError("until", f"{text} is skipped by daylight saving time in {zone}. Use another time.")

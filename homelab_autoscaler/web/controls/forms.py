@@ -1,7 +1,5 @@
 """The HTML form of each action, and the handler that its submissions and the menus' buttons post to."""
 
-from __future__ import annotations
-
 import asyncio
 from datetime import timedelta
 from http import HTTPStatus

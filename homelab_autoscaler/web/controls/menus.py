@@ -1,7 +1,5 @@
 """Builds the menu of a machine, a schedule or a pool from the actions that are possible and that the user may use."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import quote, urlencode
 

@@ -1,7 +1,5 @@
 """Previews and performs actions for a user. Forms and JSON requests share this code."""
 
-from __future__ import annotations
-
 import threading
 from dataclasses import dataclass
 from http import HTTPStatus

@@ -1,10 +1,8 @@
 """The table of actions, from which the menus, the forms, the JSON routes and the OpenAPI description are built."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED
 from homelab_api.v2alpha1 import NodeClaim, SlotPhase
@@ -24,9 +22,6 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.actions.base import Actor, Outcome
     from homelab_autoscaler.web.auth import User
-
-S = TypeVar("S", bound=Target)
-B = TypeVar("B", bound=ActionBody)
 
 
 class MenuChoice(NamedTuple):
@@ -64,7 +59,7 @@ class NotOffered(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Control(Generic[S, B]):
+class Control[S: Target, B: ActionBody]:
     """One action on one type of target.
 
     Attributes:

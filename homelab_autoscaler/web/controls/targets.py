@@ -1,10 +1,8 @@
 """The target of an action: a machine, a schedule or a pool, together with the state that its buttons depend on."""
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, ClassVar, Final, Self, TypeAlias
+from typing import TYPE_CHECKING, ClassVar, Final, Self
 
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
@@ -203,4 +201,4 @@ class PoolTarget:
         return _pool_zone(self.obj)
 
 
-Target: TypeAlias = MachineTarget | ScheduleTarget | PoolTarget
+type Target = MachineTarget | ScheduleTarget | PoolTarget

@@ -190,7 +190,7 @@ def matches_requirement(requirement: JsonObject, values: dict[str, str]) -> bool
         case "Gt" | "Lt" as operator:
             try:
                 left, right = int(value or ""), int(allowed[0])
-            except (ValueError, IndexError):
+            except ValueError, IndexError:
                 return False
             return left > right if operator == "Gt" else left < right
         case _:

@@ -1,7 +1,5 @@
 """Parses and formats Kubernetes quantities such as `500m`, `16Gi` and `1e3`, using exact arithmetic."""
 
-from __future__ import annotations
-
 import math
 import re
 from fractions import Fraction

@@ -1,7 +1,5 @@
 """The built-in resources that the simulated components use, and their URL paths."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from kube_sandbox.apimachinery.types import ResourceInfo

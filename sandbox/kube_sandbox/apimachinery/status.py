@@ -1,7 +1,5 @@
 """API errors as Kubernetes `Status` objects, with the same reasons, details and messages as a real server."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import orjson

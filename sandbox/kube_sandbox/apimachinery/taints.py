@@ -1,7 +1,5 @@
 """Matches tolerations against taints, for the scheduler and for taint-based eviction."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from kube_sandbox.apimachinery import objects

@@ -1,12 +1,10 @@
 """Basic types: JSON objects and descriptions of API resources."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import Any, Protocol, TypeAlias
+from typing import Any, Protocol
 
 # A Kubernetes object as parsed JSON. The values are Any because their types depend on the kind.
-JsonObject: TypeAlias = dict[str, Any]
+type JsonObject = dict[str, Any]
 
 
 class Kind(Protocol):

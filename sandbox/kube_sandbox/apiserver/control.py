@@ -8,8 +8,6 @@ Endpoints:
     POST /sandbox/clock: Set the time to `{"now": TIMESTAMP}`. Running timers are not affected.
 """
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
 

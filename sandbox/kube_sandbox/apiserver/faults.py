@@ -5,8 +5,6 @@ requests. Faults are evaluated in the order they were added, and several can aff
 followed by an error. Delays use real time instead of the sandbox clock because they model the network.
 """
 
-from __future__ import annotations
-
 import asyncio
 import fnmatch
 import itertools

@@ -3,8 +3,6 @@
 Requests from HTTP and from in-process clients take the same path.
 """
 
-from __future__ import annotations
-
 import logging
 from contextlib import suppress
 from typing import TYPE_CHECKING

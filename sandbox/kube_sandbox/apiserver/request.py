@@ -1,7 +1,5 @@
 """Transport-independent request and response types, and parsing of resource paths."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import unquote

@@ -1,7 +1,5 @@
 """The `ApiServer` class, which wires all components together, and its options."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Reads, rejected writes, dry runs and no-op writes are not recorded.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import dataclass
 from typing import TYPE_CHECKING

@@ -5,8 +5,6 @@ closed before them. A companion can run its own nodes by combining a `Kubelet` w
 `CompanionContext.processes`.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol
 

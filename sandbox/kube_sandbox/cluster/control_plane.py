@@ -3,8 +3,6 @@
 The simulators are the other components: controllers, scheduler, kubelets and extra services such as simulated machines.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Self
 

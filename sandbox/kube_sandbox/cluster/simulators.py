@@ -6,8 +6,6 @@ The components only need API clients, so they work with both the embedded server
 `controllers=False` for a cluster that already runs the real controllers.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import tempfile

@@ -1,7 +1,5 @@
 """The delays of the simulated cluster, which can all be shortened by one factor."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, fields, replace
 
 from kube_sandbox.kubelet.node_agent import KubeletTimings

@@ -1,7 +1,5 @@
 """The DaemonSet controller. See https://kubernetes.io/docs/concepts/workloads/controllers/daemonset/."""
 
-from __future__ import annotations
-
 import copy
 import math
 from typing import TYPE_CHECKING, Final

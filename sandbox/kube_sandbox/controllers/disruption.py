@@ -1,7 +1,5 @@
 """The disruption controller, which computes the status of PodDisruptionBudgets from the pods they select."""
 
-from __future__ import annotations
-
 import math
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final, cast

@@ -1,7 +1,5 @@
 """The garbage collector, which deletes objects whose owners are gone and completes foreground and orphan deletions."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The Job controller. It applies the plans that `job_plan` computes: creating and deleting pods and writing status."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final, Literal, cast
 
 from kube_sandbox.apimachinery import objects, resources

@@ -12,8 +12,6 @@ The order matters because clients observe it and the API server validates it. Co
 Failed requires FailureTarget, and both require that no pod is active.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
@@ -361,7 +359,7 @@ class _Planner:
 
         If the result is known and no pod is active or terminating, also set Complete (with its Event) or Failed.
         """
-        status = dict(interim_status) | {"uncountedTerminatedPods": {}}
+        status: JsonObject = dict(interim_status) | {"uncountedTerminatedPods": {}}
         for name, uids in (("succeeded", self.uncounted_succeeded), ("failed", self.uncounted_failed)):
             total = int(self.old_status.get(name) or 0) + len(uids)
             if total:

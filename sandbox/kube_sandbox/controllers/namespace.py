@@ -1,7 +1,5 @@
 """The namespace controller, which deletes the contents of a terminating namespace and then finalizes it."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from kube_sandbox.apimachinery import objects, resources

@@ -3,8 +3,6 @@
 It also marks the pods of an unready node as not ready.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, cast
 

@@ -1,7 +1,5 @@
 """The garbage collector's in-memory graph of owner references. It makes no API calls."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """The pod garbage collector, which removes pods whose node is gone and terminating pods that were never scheduled."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, cast
 
 from kube_sandbox.apimachinery import objects, resources

@@ -1,7 +1,5 @@
 """Minimal Deployment and ReplicaSet controllers, so that evicted pods are replaced in demos and autoscaler tests."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from typing import TYPE_CHECKING, Final

@@ -1,7 +1,5 @@
 """The taint eviction controller, which deletes pods from nodes with NoExecute taints that they do not tolerate."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, cast
 

@@ -1,7 +1,5 @@
 """The TTL-after-finished controller, which deletes finished Jobs when their TTL expires."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from kube_sandbox.apimachinery import objects, resources

@@ -1,11 +1,9 @@
 """The base class of all simulated controllers: informers, a work queue and one worker."""
 
-from __future__ import annotations
-
 import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import Hashable
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING
 
 import structlog
 
@@ -21,12 +19,11 @@ if TYPE_CHECKING:
     from kube_sandbox.clock import SandboxClock
     from kube_sandbox.framework.informer import Informer, InformerSet
 
-K = TypeVar("K", bound=Hashable)
 
 log = structlog.get_logger(__name__)
 
 
-class Controller(ABC, Generic[K]):
+class Controller[K: Hashable](ABC):
     """A level-triggered control loop over keys.
 
     Subclasses register informer handlers in their constructor and implement `sync`. A sync that raises is retried with
@@ -78,7 +75,7 @@ class Controller(ABC, Generic[K]):
         informer.observe(live)
         return objects.revision(live) == objects.revision(cached)
 
-    async def background(self) -> None:
+    async def background(self) -> None:  # noqa: B027 - optional hook
         """Do work that the queue does not drive. It runs as a separate task, and does nothing unless overridden."""
 
     async def run(self) -> None:

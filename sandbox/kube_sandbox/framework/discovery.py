@@ -1,7 +1,5 @@
 """Finds the resources that an API server serves, using the legacy (non-aggregated) discovery endpoints."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from kube_sandbox.apimachinery import resources

@@ -1,7 +1,5 @@
 """Records Kubernetes Events for the simulated components."""
 
-from __future__ import annotations
-
 import secrets
 from typing import TYPE_CHECKING, Final, Literal
 

@@ -4,8 +4,6 @@ This implementation is deliberately minimal and separate from the operator's run
 share code with the program that they are used to test.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Final

@@ -1,21 +1,18 @@
 """The work queue of a simulated controller, modeled on client-go's workqueue."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Hashable
-from typing import TYPE_CHECKING, Final, Generic, TypeVar
+from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
     from kube_sandbox.clock import SandboxClock
 
-K = TypeVar("K", bound=Hashable)
 
 _INITIAL_BACKOFF: Final = 0.01
 _MAX_BACKOFF: Final = 10.0
 
 
-class WorkQueue(Generic[K]):
+class WorkQueue[K: Hashable]:
     """A deduplicating queue of keys with delayed adds and exponential backoff.
 
     A key that is added while it is being processed is queued again after `done`. Use the queue from one event loop

@@ -1,7 +1,5 @@
 """An API client that can be paused, to simulate a hung kubelet, a rejected join or a network outage."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """The simulated kubelet, made of one worker per pod and a `NodeAgent` for registration and heartbeats."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import TYPE_CHECKING
 

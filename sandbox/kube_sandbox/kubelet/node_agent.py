@@ -1,7 +1,5 @@
 """The node-level duties of a kubelet: registration, Lease renewal and status updates."""
 
-from __future__ import annotations
-
 import asyncio
 import uuid
 from dataclasses import dataclass, field, fields, replace

@@ -1,7 +1,5 @@
 """Pure functions that compute a pod's status from the states of its containers."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 

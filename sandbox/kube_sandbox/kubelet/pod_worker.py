@@ -1,7 +1,5 @@
 """Runs one pod on a node, from binding to deletion."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from dataclasses import dataclass

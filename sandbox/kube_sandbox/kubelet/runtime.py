@@ -1,7 +1,5 @@
 """The container runtime interface of the kubelet, and an implementation that only simulates containers."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, Protocol

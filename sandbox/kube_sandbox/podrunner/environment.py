@@ -1,7 +1,5 @@
 """Builds a container's environment variables and rewrites mount paths to local paths."""
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Awaitable, Callable, Mapping

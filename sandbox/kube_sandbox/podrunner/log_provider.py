@@ -1,7 +1,5 @@
 """Provides container logs to the API server's `log` subresource, for `kubectl logs`."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING
 

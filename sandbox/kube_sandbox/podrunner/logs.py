@@ -3,8 +3,6 @@
 A run is identified by the pod's `uid`, the container name and `attempt`, the restart count (0 for the first run).
 """
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from dataclasses import dataclass

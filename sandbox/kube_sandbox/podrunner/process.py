@@ -1,7 +1,5 @@
 """Runs one container as a local process group."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

@@ -1,7 +1,5 @@
 """The `PodRuntime` that runs containers as local processes. See `__init__.py` for how they differ from real ones."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

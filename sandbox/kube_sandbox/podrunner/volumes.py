@@ -1,7 +1,5 @@
 """Materializes a pod's volumes as local directories."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path, PurePosixPath
 from typing import TYPE_CHECKING, Final

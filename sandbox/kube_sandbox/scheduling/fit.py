@@ -4,8 +4,6 @@ The checks cover cordoning, taints, node selectors, required node affinity, host
 affinity of volumes, required topology spread, and required pod affinity and anti-affinity.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """The resources that pods request, and their totals on a node."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The scheduling loop. It schedules pods one at a time, by highest priority and then by age."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final, Literal
 
 from kube_sandbox.apimachinery import objects, resources

@@ -4,8 +4,6 @@ They are NodeResourcesFit (least allocated), NodeResourcesBalancedAllocation, Ta
 Each gives 0 to 100 points. See https://kubernetes.io/docs/reference/scheduling/config/#scheduling-plugins.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from kube_sandbox.apimachinery import taints

@@ -1,13 +1,11 @@
 """Runs the embedded API server for tests, on a background thread."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import tempfile
 import threading
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import orjson
 
@@ -19,7 +17,6 @@ if TYPE_CHECKING:
 
     from kube_sandbox.clock import SandboxClock
 
-T = TypeVar("T")
 _TIMEOUT = 60.0
 
 
@@ -40,7 +37,7 @@ class RunningApiServer:
         self._folder = folder
         self.kubeconfig = self.write_kubeconfig("admin.kubeconfig")
 
-    def call(self, coroutine: Coroutine[Any, Any, T]) -> T:
+    def call[T](self, coroutine: Coroutine[Any, Any, T]) -> T:
         """Run a coroutine on the server's loop and return its result.
 
         Raises:
@@ -48,7 +45,7 @@ class RunningApiServer:
         """
         return asyncio.run_coroutine_threadsafe(coroutine, self.loop).result(_TIMEOUT)
 
-    def run(self, function: Callable[[], T]) -> T:
+    def run[T](self, function: Callable[[], T]) -> T:
         """Run a function on the server's loop and return its result."""
 
         async def wrapped() -> T:

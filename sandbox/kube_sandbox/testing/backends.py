@@ -7,8 +7,6 @@ The embedded server and the real kube-apiserver use RBAC and TLS. They have no c
 a test starts them.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 from dataclasses import replace

@@ -1,14 +1,12 @@
 """`ControlPlane`, the interface that tests use for every type of control plane."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import itertools
 import uuid
 from abc import ABC, abstractmethod
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 import orjson
 
@@ -24,7 +22,6 @@ if TYPE_CHECKING:
     from kube_sandbox.cluster.simulators import SimulatorOptions
     from kube_sandbox.kubeconfig import KubeconfigContext
 
-T = TypeVar("T")
 _SERVICE_ACCOUNT_PREFIX: Final = "system:serviceaccount:"
 
 
@@ -112,7 +109,7 @@ class ControlPlane(ABC):
         """
         apply_crds(self.client, *paths)
 
-    def eventually(self, check: Callable[[], T | None], what: str, timeout: float = 60.0) -> T:
+    def eventually[T](self, check: Callable[[], T | None], what: str, timeout: float = 60.0) -> T:
         """Poll `check` until it returns a truthy value, and return that value.
 
         Args:

@@ -1,7 +1,5 @@
 """Installs CustomResourceDefinitions from files, as envtest does."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import TYPE_CHECKING
 

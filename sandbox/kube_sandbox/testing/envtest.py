@@ -1,7 +1,5 @@
 """Runs real etcd and kube-apiserver processes for tests, like envtest. Linux binaries of 1.20 or later work."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import contextlib

@@ -1,11 +1,9 @@
 """Runs a whole cluster on a background thread, for synchronous tests and tools."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import threading
-from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Self, cast
 
 from kube_sandbox.cluster.control_plane import ControlPlaneOptions, LocalControlPlane
 from kube_sandbox.testing.sync import SyncClient, eventually
@@ -16,7 +14,6 @@ if TYPE_CHECKING:
 
     from kube_sandbox.clock import SandboxClock
 
-T = TypeVar("T")
 _POLL_INTERVAL = 0.2
 
 
@@ -92,7 +89,7 @@ class HostedControlPlane:
             raise TimeoutError(f"the sandbox did not stop within {timeout} s")
         self._thread = None
 
-    def call(self, action: Callable[[LocalControlPlane], T | Awaitable[T]], timeout: float = 30.0) -> T:
+    def call[T](self, action: Callable[[LocalControlPlane], T | Awaitable[T]], timeout: float = 30.0) -> T:
         """Run a function or coroutine function on the control plane's loop, and return its result.
 
         Raises:
@@ -107,7 +104,7 @@ class HostedControlPlane:
 
         return asyncio.run_coroutine_threadsafe(run(), self._loop).result(timeout)
 
-    def eventually(self, check: Callable[[], T | None], what: str, timeout: float = 60.0) -> T:
+    def eventually[T](self, check: Callable[[], T | None], what: str, timeout: float = 60.0) -> T:
         """Poll `check` in the caller's thread until it returns a truthy value, and return that value.
 
         The check runs after every write to the API server, and also periodically. A 404 error from it counts as "not

@@ -1,7 +1,5 @@
 """Force-deletes a test's namespace, without relying on a namespace controller or on the operator under test."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from kube_sandbox.apimachinery import objects, resources

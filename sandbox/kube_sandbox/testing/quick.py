@@ -1,7 +1,5 @@
 """The default simulator options of the `cluster` fixture."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from kube_sandbox.cluster.simulators import SimulatorOptions

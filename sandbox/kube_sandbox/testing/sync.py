@@ -1,11 +1,9 @@
 """Helpers for synchronous tests: a blocking API client, a background event loop and polling."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import time
-from typing import TYPE_CHECKING, Any, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Self
 
 from kube_sandbox.apimachinery.status import ApiStatusError
 
@@ -15,7 +13,6 @@ if TYPE_CHECKING:
     from kube_sandbox.apimachinery.types import JsonObject
     from kube_sandbox.client import ApiClient, ApiResponse
 
-T = TypeVar("T")
 _TIMEOUT = 60.0
 
 
@@ -124,7 +121,7 @@ class BackgroundLoop:
         self._thread.join(_TIMEOUT)
         self._loop.close()
 
-    def call(self, coroutine: Coroutine[Any, Any, T]) -> T:
+    def call[T](self, coroutine: Coroutine[Any, Any, T]) -> T:
         """Run a coroutine on the loop and return its result.
 
         Raises:
@@ -141,7 +138,7 @@ async def _cancel_other_tasks() -> None:
     await asyncio.gather(*others, return_exceptions=True)
 
 
-def eventually(
+def eventually[T](
     check: Callable[[], T | None],
     what: str,
     timeout: float = 60.0,

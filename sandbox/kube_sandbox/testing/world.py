@@ -1,12 +1,10 @@
 """Runs a whole cluster on one event loop with a manual clock, so that a test can simulate hours in moments."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import time
 from contextlib import AsyncExitStack
-from typing import TYPE_CHECKING, Self, TypeVar, cast
+from typing import TYPE_CHECKING, Self, cast
 
 from kube_sandbox.apimachinery import resources
 from kube_sandbox.apimachinery.status import ApiStatusError
@@ -18,9 +16,6 @@ if TYPE_CHECKING:
 
     from kube_sandbox.apimachinery.types import JsonObject, Kind
     from kube_sandbox.client import ApiClient
-
-T = TypeVar("T")
-W = TypeVar("W", bound="World")
 
 
 class World:
@@ -49,7 +44,7 @@ class World:
         """Advance the clock by `seconds`."""
         await self.clock.advance(seconds)
 
-    async def eventually(
+    async def eventually[T](
         self,
         check: Callable[[], T | Awaitable[T]],
         what: str,
@@ -109,7 +104,7 @@ class World:
         await self._stack.aclose()
 
 
-def run_scenario(scenario: Callable[[W], Awaitable[None]], world: W) -> None:
+def run_scenario[W: "World"](scenario: Callable[[W], Awaitable[None]], world: W) -> None:
     """Start a world, run an asynchronous scenario in it and stop it. The limit is two real minutes."""
 
     async def run() -> None:

@@ -1,7 +1,5 @@
 """Runs the simulated autoscaler: `python -m homelab_simulation.autoscaler --kubeconfig FILE --cloud-config FILE`."""
 
-from __future__ import annotations
-
 from typing import Annotated, NoReturn
 
 import structlog

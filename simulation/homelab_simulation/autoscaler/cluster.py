@@ -1,7 +1,5 @@
 """The autoscaler's access to the Kubernetes API: listing nodes and pods, tainting nodes and evicting pods."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, ClassVar, Protocol, Self
 
 from pydantic import Field
@@ -87,7 +85,7 @@ class ApiCluster:
         patch = MergePatch({"metadata": {"resourceVersion": version}, "spec": spec})
         try:
             self._client.patch(_RawNode, objects.name(node), namespace=None, patch=patch)
-        except (ConflictError, NotFoundError):
+        except ConflictError, NotFoundError:
             return False
         return True
 
@@ -97,7 +95,7 @@ class ApiCluster:
             self._client.evict(Pod.from_json(pod))
         except TooManyRequestsError:
             return False
-        except (NotFoundError, ConflictError):
+        except NotFoundError, ConflictError:
             return True  # The pod is already gone. A conflict means that a new pod has its name.
         return True
 

@@ -1,7 +1,5 @@
 """The dependencies, cluster snapshot and base class that the steps of the simulated autoscaler's loop share."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 

@@ -3,8 +3,6 @@
 Tests call `Autoscaler.loop_once`, and the CLI calls `Autoscaler.run`. See docs/design/provider.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.runtime.errors import ApiError

@@ -7,8 +7,6 @@ The functions also build templates. A template is a Node that stands in for a gr
 simulated.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Final

@@ -8,8 +8,6 @@ that the autoscaler calls once per iteration. `options.generation` is the range 
 simulate, for example 1.35. It is unrelated to `metadata.generation`.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_simulation.autoscaler import node_groups

@@ -3,8 +3,6 @@
 Flags and differences between releases are modeled only if a provider can observe them.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, fields, replace
 from enum import Enum
 from pathlib import Path

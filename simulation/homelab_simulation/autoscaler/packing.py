@@ -1,7 +1,5 @@
 """Places the pods of the simulated autoscaler on nodes, with the fit check of wake on demand. Volumes are ignored."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.core import CoreNode

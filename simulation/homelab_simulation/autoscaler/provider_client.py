@@ -6,8 +6,6 @@ The protocol has two sets of fields for templates, durations and timestamps. The
 the "new" fields use plain protobuf types. `options.generation`, the simulated release, decides which sets are used.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final

@@ -4,8 +4,6 @@ This is part of the simulated Cluster Autoscaler. The *provision time* is a grou
 long an instance may take to register its node.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_simulation.autoscaler.context import IterationAbortedError, LoopStep

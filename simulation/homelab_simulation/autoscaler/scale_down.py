@@ -4,8 +4,6 @@ A node is unneeded while it passes `is_removable`. It first gets the deletion ca
 the to-be-deleted taint (NoSchedule) once its deletion starts.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_simulation.autoscaler.context import LoopStep

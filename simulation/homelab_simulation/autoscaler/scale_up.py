@@ -4,8 +4,6 @@ As in Cluster Autoscaler, an expander is a strategy for choosing the group: `lea
 Node object that shows what a new node of a group would look like. Groups below their minimum size are also grown here.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from fractions import Fraction
 from typing import TYPE_CHECKING, Final

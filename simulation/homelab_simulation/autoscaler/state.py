@@ -1,7 +1,5 @@
 """The state that the simulated Cluster Autoscaler keeps in memory between iterations. It is lost on restart."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 

@@ -4,8 +4,6 @@ The Cluster remains until no Machine is left, including Machines that are create
 keeps creating Machines therefore blocks the deletion forever. Paused Clusters are ignored.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_simulation.clusterapi.providers import remove_finalizer

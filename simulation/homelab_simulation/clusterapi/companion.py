@@ -1,7 +1,5 @@
 """Runs the simulated Cluster API as a companion: an add-on that starts and stops with a sandbox cluster."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import TYPE_CHECKING, Any, Final
 

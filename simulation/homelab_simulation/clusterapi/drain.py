@@ -1,7 +1,5 @@
 """Cluster API's node drain and volume detach check. The caller enforces the Machine's timeouts, if it has any."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from kube_sandbox.apimachinery import objects, resources

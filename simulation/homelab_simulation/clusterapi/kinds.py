@@ -3,8 +3,6 @@
 A sandbox serves only one version at a time, because converting between them would need a webhook.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 

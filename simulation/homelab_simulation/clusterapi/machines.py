@@ -13,8 +13,6 @@ the Cluster has no `controlPlaneRef` or is being deleted, the first three steps 
 Not simulated: control planes made of Machines, MachineDrainRules, version conversion and health checks.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 

@@ -4,8 +4,6 @@ SimulatedBootstrap is the provider's bootstrap config, like KubeadmConfig. Simul
 machine, like AWSMachine.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import TYPE_CHECKING, Any, Final
 

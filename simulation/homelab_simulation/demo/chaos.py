@@ -1,7 +1,5 @@
 """Kills the manager at random times during the demo, to show that it recovers without losing work."""
 
-from __future__ import annotations
-
 import random
 import threading
 from itertools import pairwise

@@ -4,12 +4,10 @@ The operator itself contacts only probes and UPS servers. Their addresses are re
 allow no others. Power settings stay as they are, because `IsolatedRuntime` does not run their Jobs.
 """
 
-from __future__ import annotations
-
 import math
 from copy import deepcopy
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlsplit
 
 from pydantic import ValidationError
@@ -31,7 +29,6 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.power.request import DriverStep
 
-T = TypeVar("T", bound=KubeObject)
 PROBE_HOST: Final = "localhost"
 """The only host that the operator may probe. With a network instead of a name, it would look up other names in DNS."""
 _APPLIED_GROUPS: Final = ("", "apps", "batch", "policy", names.GROUP)
@@ -62,7 +59,7 @@ class ExampleFiles:
         self.pools = self._parse(Group)
         self.slots = self._parse(Node)
 
-    def _parse(self, kind: type[T]) -> list[T]:
+    def _parse[T: KubeObject](self, kind: type[T]) -> list[T]:
         self.find(kind.resource.kind)
         try:
             return [kind.from_json(body) for body in self.find_all(kind.resource.kind)]

@@ -1,7 +1,5 @@
 """Plays a use case from its files in `examples/`. Its steps are in `scenarios/example.py`."""
 
-from __future__ import annotations
-
 import json
 from abc import abstractmethod
 from typing import TYPE_CHECKING, Final

@@ -1,7 +1,5 @@
 """Prepares the demo's cluster as the Helm chart would, for an operator that runs as a local process."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final

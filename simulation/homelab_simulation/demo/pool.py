@@ -3,8 +3,6 @@
 The other scenarios reuse some of them, and the definitions of the simulated machines.
 """
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """Starts, monitors and stops the demo's child processes. Each process has its own log file."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

@@ -4,8 +4,6 @@ In a reclaim, the owner of a machine takes it out of the cluster immediately. Th
 this, and the manager (the operator's process) removes the pods.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Final

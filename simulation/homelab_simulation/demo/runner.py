@@ -1,7 +1,5 @@
 """Runs a demo scenario: sets up its directory and screen, prints the summary, and cleans up."""
 
-from __future__ import annotations
-
 import shutil
 import signal
 import sysconfig

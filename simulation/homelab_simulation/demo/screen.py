@@ -1,7 +1,5 @@
 """The demo's progress output: a live table on a terminal, or one line per change otherwise."""
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING, Protocol, Self
 

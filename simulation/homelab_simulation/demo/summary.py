@@ -1,7 +1,5 @@
 """The summary at the end of the demo: a timeline per machine, the power commands and the saving."""
 
-from __future__ import annotations
-
 import json
 import urllib.request
 from dataclasses import dataclass

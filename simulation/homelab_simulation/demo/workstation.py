@@ -1,7 +1,5 @@
 """Manifests for the schedule and reclaim scenarios: a workstation, its schedule and a workload."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, ClassVar, Final
 

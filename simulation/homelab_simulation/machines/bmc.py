@@ -16,8 +16,6 @@ Its HTTP API accepts power commands, injects faults and serves the power ledger,
 The server listens on loopback by default and has no authentication.
 """
 
-from __future__ import annotations
-
 import json
 from typing import TYPE_CHECKING, Any, Final
 
@@ -155,7 +153,7 @@ class _HttpError(Exception):
 async def _json_body(request: web.Request) -> JsonObject:
     try:
         body: Any = json.loads(await request.read())
-    except (ValueError, UnicodeDecodeError):
+    except ValueError, UnicodeDecodeError:
         raise _HttpError(400, "the body is not JSON") from None
     if not isinstance(body, dict):
         raise _HttpError(400, "the body must be a JSON object")

@@ -3,8 +3,6 @@
 They run as a companion: an add-on that starts and stops with a sandbox cluster.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import TYPE_CHECKING
 

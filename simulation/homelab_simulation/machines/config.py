@@ -1,7 +1,5 @@
 """Parses and validates machine definitions from JSON or a YAML file."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, Final
 
 import yaml

@@ -1,7 +1,5 @@
 """The collection of all simulated machines in a sandbox."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 from typing import TYPE_CHECKING

@@ -4,8 +4,6 @@ The only process that it starts is a power driver for the simulated BMC. Every o
 simulated machine with the name of its slot, and all other containers are simulated.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import TYPE_CHECKING, Any, Final
 

@@ -1,7 +1,5 @@
 """The power ledger, which records every power command that the machines receive. Most fault tests assert on it."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING, Any

@@ -4,8 +4,6 @@ Power commands arrive through a simulated BMC (baseboard management controller).
 that tests assert on. The machine's delays and faults are the fields of `Behaviour` in `spec.py`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from dataclasses import dataclass, replace

@@ -8,8 +8,6 @@ A machine records the sender of each power command for tests to assert on. Redfi
 read from the User-Agent comment: `program (sender)`. Any username and password are accepted.
 """
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING, Any, Final, Protocol
 

@@ -5,8 +5,6 @@ This lets tests detect a shutdown Job that runs on the machine it shuts down. Ot
 images are not available. So is a Job's pod that has a simulated run time.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from kube_sandbox.apimachinery import objects

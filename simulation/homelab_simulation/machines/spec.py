@@ -1,7 +1,5 @@
 """The definition of a simulated machine, and the behaviour settings that can change while it runs."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, fields, replace
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Final

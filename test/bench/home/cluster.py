@@ -1,7 +1,5 @@
 """Builds the home cluster on virtual time, and replays a workload in it."""
 
-from __future__ import annotations
-
 import random
 from typing import TYPE_CHECKING, Any, Final
 

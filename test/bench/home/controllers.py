@@ -1,7 +1,5 @@
 """Minimal versions of the controllers that a home cluster has and the sandbox lacks."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """The machines and the workload of a home cluster, and the lower bound of its machine hours."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, NamedTuple

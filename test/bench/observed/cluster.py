@@ -3,8 +3,6 @@
 Measurements come from /proc and the API server's write log.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys

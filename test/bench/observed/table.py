@@ -1,7 +1,5 @@
 """Prints benchmark results next to their bars."""
 
-from __future__ import annotations
-
 import math
 import os
 import sys

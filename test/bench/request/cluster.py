@@ -1,7 +1,5 @@
 """Runs the Ollama example on a real control plane, with simulated machines and GPU drivers."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from contextlib import AbstractContextManager, asynccontextmanager

@@ -1,7 +1,5 @@
 """The objects of examples/ollama, and those that a cluster needs to run them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING

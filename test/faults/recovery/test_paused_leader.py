@@ -1,7 +1,5 @@
 """The leader is paused with SIGSTOP during a startup and resumed after another process becomes the leader."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

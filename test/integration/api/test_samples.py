@@ -38,7 +38,7 @@ def contains(actual, expected):
     if isinstance(expected, dict):
         return all(contains(actual[key], value) for key, value in expected.items())
     if isinstance(expected, list):
-        return len(actual) == len(expected) and all(map(contains, actual, expected))
+        return len(actual) == len(expected) and all(map(contains, actual, expected, strict=True))
     return actual == expected
 
 

@@ -4,8 +4,6 @@ The provider uses an in-memory store. Machines, kubelets, the scheduler and the 
 clock, so a test can delay or break any of them.
 """
 
-from __future__ import annotations
-
 import itertools
 from dataclasses import replace
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Fixtures for a pool in a `MemoryStore` and a provider that serves it on loopback."""
 
-from __future__ import annotations
-
 import pytest
 from memory_store import MemoryStore
 from provider_harness import serve

@@ -1,7 +1,5 @@
 """A single-threaded harness for the Cluster API backend, with one ScheduledMachine on virtual time."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import re

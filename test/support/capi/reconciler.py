@@ -1,7 +1,5 @@
 """A minimal reconciler that drives the schedule decision table and a backend for one ScheduledMachine."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from homelab_api.conditions import merge_conditions

@@ -100,7 +100,7 @@ def _echoing_http(kind):
         def answer(self, method, path, query, body):
             try:
                 status, payload = super().answer(method, path, query, body)
-            except (KeyError, TypeError):  # The client followed an echoed link.
+            except KeyError, TypeError:  # The client followed an echoed link.
                 return 200, self.text
             return status, _replace_values(payload, self.place, self.text)
 

@@ -1,7 +1,5 @@
 """Creates and ends claims for tests, in the place of the provider or a user."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from homelab_api import names

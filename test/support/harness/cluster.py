@@ -3,8 +3,6 @@
 Each scenario gets its own namespace.
 """
 
-from __future__ import annotations
-
 import itertools
 from contextlib import ExitStack
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Replays all changes to a pool's Jobs with a watch from an earlier resourceVersion. Works on any control plane."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from typing import TYPE_CHECKING

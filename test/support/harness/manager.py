@@ -1,7 +1,5 @@
 """Runs a manager in the test process and simulates its crash at a chosen write."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time

@@ -1,7 +1,5 @@
 """Simulates a machine's owner, who reclaims the machine and later returns it."""
 
-from __future__ import annotations
-
 import contextlib
 from typing import TYPE_CHECKING, Final
 

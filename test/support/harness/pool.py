@@ -1,7 +1,5 @@
 """A client for a pool in its own namespace, with the actions of a user or an autoscaler."""
 
-from __future__ import annotations
-
 import contextlib
 import sys
 import time

@@ -1,7 +1,5 @@
 """Runs a real kube-apiserver, with the simulated machines and controllers attached over HTTP."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from pathlib import Path

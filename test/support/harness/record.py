@@ -4,8 +4,6 @@ Nothing here comes from the operator itself. Writes come from the embedded API s
 real API server. The simulated machines report their own power.
 """
 
-from __future__ import annotations
-
 import contextlib
 import math
 import threading

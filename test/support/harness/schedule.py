@@ -4,8 +4,6 @@ Tests open and close windows with an override, which is precise to the second. A
 test wait for the next full minute.
 """
 
-from __future__ import annotations
-
 import contextlib
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final

@@ -1,7 +1,5 @@
 """A third-party schedule provider whose CRD and status the test controls."""
 
-from __future__ import annotations
-
 import contextlib
 from typing import TYPE_CHECKING, ClassVar
 

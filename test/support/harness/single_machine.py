@@ -1,7 +1,5 @@
 """A pool with one machine, and managers whose API traffic the test controls."""
 
-from __future__ import annotations
-
 import contextlib
 from typing import TYPE_CHECKING, Self
 

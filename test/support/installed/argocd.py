@@ -1,7 +1,5 @@
 """Argo CD's real application controller and repository server, with Redis and a local Git repository."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """A control plane with RBAC enabled, config/default applied, and the operator as a subprocess."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

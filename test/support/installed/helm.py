@@ -1,7 +1,5 @@
 """A variant of `InstalledCluster` that starts empty, so that a test can install the Helm chart."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -1,7 +1,5 @@
 """The installation on a real kube-apiserver, with a client for each actor of the threat model."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import itertools

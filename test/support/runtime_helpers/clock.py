@@ -1,7 +1,5 @@
 """A fake clock that advances only when a test steps it, and a polling helper."""
 
-from __future__ import annotations
-
 import threading
 import time
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Detects code that modifies cached objects, like client-go's cache mutation detector."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from homelab_autoscaler.runtime.cache.event import CreateEvent, UpdateEvent

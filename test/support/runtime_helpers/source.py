@@ -1,7 +1,5 @@
 """An in-memory `ListWatch` with fault injection."""
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from typing import TYPE_CHECKING

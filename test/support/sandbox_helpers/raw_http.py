@@ -1,7 +1,5 @@
 """A low-level API server client for requests that no client library would send."""
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

@@ -1,7 +1,5 @@
 """Widget, a sample custom resource with defaults, bounds, CEL rules, a list map and free-form fields."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:

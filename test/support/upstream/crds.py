@@ -1,7 +1,5 @@
 """Builds a CRD in the shape of another project's, from a list of field paths."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:

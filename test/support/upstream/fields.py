@@ -1,7 +1,5 @@
 """Compare manifests by field path, for example `nodeTaints[].key`."""
 
-from __future__ import annotations
-
 from typing import Any
 
 

@@ -1,7 +1,5 @@
 """The spec fields of finos/5-spot 0.3, and objects in the shape that its users and its controllers write."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:

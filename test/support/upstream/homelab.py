@@ -1,7 +1,5 @@
 """The fields of homecluster-dev/homelab-autoscaler 0.2.3, and manifests that use all of them."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:

@@ -1,7 +1,5 @@
 """Writes what the controller of homecluster-dev/homelab-autoscaler 0.2.3 leaves in a cluster."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING
 

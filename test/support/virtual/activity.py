@@ -1,7 +1,5 @@
 """Replaces the SSH session of an activity check. The rest of the check is the real code."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Final
 

@@ -6,8 +6,6 @@ that. Such a record is a pending shutdown without a claim, a claim without a pen
 shutdown that was just sent.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """A cluster with simulated machines and the operator, which a test drives synchronously on virtual time."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Creates and changes DaemonSets in a virtual cluster."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, Final
 
 from kube_sandbox.apimachinery import objects, resources

@@ -1,7 +1,5 @@
 """Denies selected requests of the operator with realistic RBAC, quota, policy and webhook errors."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final

@@ -1,7 +1,5 @@
 """Device plugins and DRA for a virtual cluster. The sandbox's scheduler ignores ResourceClaims."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 

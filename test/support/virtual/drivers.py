@@ -4,8 +4,6 @@ Drivers use blocking calls, but virtual time advances on an event loop. Each dri
 only while the loop waits for its next call: a sleep, a request, a function or its exit. This keeps runs deterministic.
 """
 
-from __future__ import annotations
-
 import asyncio
 import io
 import queue

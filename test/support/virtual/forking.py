@@ -4,8 +4,6 @@ Up to its fault, every plan is identical to the clean run, so that part runs onl
 single thread. If another thread is alive at a write, its plans are run from the beginning instead.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import pickle

@@ -1,7 +1,5 @@
 """Simulates the pods that Longhorn always runs, as `neighbour_pods.yaml` lists them."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from neighbour_pods import NEIGHBOURS, pod_template

@@ -1,7 +1,5 @@
 """Runs the operator's real controllers in one thread, with simple replacements for caches, queues and timers."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import dataclass, field
 from functools import cache, partial

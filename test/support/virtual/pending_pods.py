@@ -1,7 +1,5 @@
 """Manifests of pods that wait for a machine."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, Final
 
 from homelab_api.core import Pod

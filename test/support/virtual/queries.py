@@ -1,7 +1,5 @@
 """Queries for assertions about a virtual cluster: the final state of a slot, and the history of an object."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:

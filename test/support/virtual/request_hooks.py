@@ -1,7 +1,5 @@
 """Runs an action or kills the operator just before or after one of its API requests."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from virtual.operator import OperatorKilled

@@ -4,8 +4,6 @@ Unlike `harness.scenarios.runner`, this does not exercise the runtime's threads,
 exchange, a fault plan takes a fraction of a second.
 """
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import os

@@ -1,7 +1,5 @@
 """A pod runtime for lifecycle Jobs on virtual time. Power scripts are described by data instead of executed."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from dataclasses import dataclass

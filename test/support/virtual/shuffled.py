@@ -1,7 +1,5 @@
 """A virtual operator with a random queue order and random cache delays, which reveals races without threads."""
 
-from __future__ import annotations
-
 import random
 from collections import defaultdict
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """Delays a controller, as a long work queue would."""
 
-from __future__ import annotations
-
 from contextlib import contextmanager
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """Simulates how Talos cordons its own Node during a shutdown or an upgrade."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import CoreNode

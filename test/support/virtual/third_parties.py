@@ -1,7 +1,5 @@
 """Simulates other actors in the cluster: a cloud controller manager and another owner of a slot's lock."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from homelab_api import names

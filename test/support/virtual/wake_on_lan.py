@@ -1,7 +1,5 @@
 """Connects the real Wake-on-LAN driver to a simulated machine on virtual time."""
 
-from __future__ import annotations
-
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from ipaddress import ip_interface

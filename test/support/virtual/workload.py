@@ -1,7 +1,5 @@
 """Replays days of workload on virtual time, and records when each machine was on and when each pod ran."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import TYPE_CHECKING, Final

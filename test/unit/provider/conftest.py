@@ -1,7 +1,5 @@
 """A pool backed by a `MemoryStore`. Changes reach the cache immediately unless it is paused."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import timedelta
 

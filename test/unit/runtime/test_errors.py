@@ -1,7 +1,5 @@
 """Tests how API error responses are classified."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import orjson

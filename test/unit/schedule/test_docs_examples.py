@@ -1,7 +1,5 @@
 """Tests that the examples in docs/guides/schedules.md produce the output shown below them."""
 
-from __future__ import annotations
-
 import io
 import re
 from datetime import datetime, timedelta

@@ -3,8 +3,6 @@
 Only a sample runs by default. Set SCHEDULE_WHOLE=1 to run everything and SCHEDULE_SEED to get other schedules.
 """
 
-from __future__ import annotations
-
 import random
 from datetime import UTC, datetime, timedelta
 

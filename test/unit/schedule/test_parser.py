@@ -1,7 +1,5 @@
 """Tests for parsing and validating a ScheduledMachine spec, including the error messages."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for when a schedule window is open, using examples that can be checked against a calendar."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

@@ -3,8 +3,6 @@
 Reasons are part of the API, because users alert on them. Add each new one to docs/reference/reasons.md.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from homelab_api.conditions import ConditionType, Polarity

@@ -5,10 +5,8 @@ webhook and the controller do the remaining validation, and an invalid object ca
 finalized. See docs/design/schedules.md, and docs/integrations/migrate-from-5-spot.md for the differences.
 """
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING, Annotated, ClassVar, Final, TypeAlias
+from typing import TYPE_CHECKING, Annotated, ClassVar, Final
 
 from pydantic import Field
 
@@ -60,9 +58,9 @@ MAX_ENTRIES: Final = 256
 """The size limit of the lists and maps that 5-spot's CRD does not limit."""
 _MAX_ANNOTATION_LENGTH: Final = 256 * 1024
 
-ShortString: TypeAlias = Annotated[str, Bounds(max_length=316)]
-_Ranges: TypeAlias = Annotated[list[str], ListType("atomic"), Bounds(max_items=MAX_ENTRIES)]
-_AnnotationValue: TypeAlias = Annotated[str, Bounds(max_length=_MAX_ANNOTATION_LENGTH)]
+ShortString = Annotated[str, Bounds(max_length=316)]
+_Ranges = Annotated[list[str], ListType("atomic"), Bounds(max_items=MAX_ENTRIES)]
+_AnnotationValue = Annotated[str, Bounds(max_length=_MAX_ANNOTATION_LENGTH)]
 
 
 class ScheduleException(KubeModel):
@@ -92,7 +90,7 @@ _REFERENCE_EXCLUDES_WINDOWS: Final = CelRule(
     reason="FieldValueForbidden",
 )
 _API_VERSION_FIX: Final = f"use the group {SCHEDULE_PROVIDER_GROUP}, as in {SCHEDULE_PROVIDER_GROUP}/v1alpha1"
-_ProviderApiVersion: TypeAlias = Annotated[
+_ProviderApiVersion = Annotated[
     str,
     Bounds(min_length=1, max_length=253),
     CelRule(
@@ -218,7 +216,7 @@ class NodeTaint(KubeModel):
     """Effect on pods that do not tolerate the taint."""
 
 
-NodeTaints: TypeAlias = Annotated[list[NodeTaint], ListType("atomic"), Bounds(max_items=MAX_ENTRIES)]
+NodeTaints = Annotated[list[NodeTaint], ListType("atomic"), Bounds(max_items=MAX_ENTRIES)]
 
 
 _SLOT_OR_CLUSTER: Final = CelRule(

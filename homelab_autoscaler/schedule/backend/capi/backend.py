@@ -11,8 +11,6 @@ kill switch and a reclaim that has already started remove the machine, and no ma
 The *parts* are the Cluster API Machine (`objects.machine`), its bootstrap config and its infrastructure object.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final

@@ -1,7 +1,5 @@
 """The objects through which the backend reads and changes the nodes and pods of one cluster."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 

@@ -12,8 +12,6 @@ If an unrelated object has the name of a part, it is left unchanged and an error
 Failed attempts are retried with a backoff.
 """
 
-from __future__ import annotations
-
 import threading
 from dataclasses import dataclass, replace
 from functools import partial

@@ -14,8 +14,6 @@ with another ScheduledMachine's UID are never deleted. Removal can resume after 
 - After a part's deletion started, the removal waits until it is gone.
 """
 
-from __future__ import annotations
-
 from contextlib import contextmanager
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final

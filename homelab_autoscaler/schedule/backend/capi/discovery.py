@@ -4,8 +4,6 @@ Results are cached for ten minutes. A missing kind is looked up again after five
 the middle of being installed.
 """
 
-from __future__ import annotations
-
 import threading
 from dataclasses import dataclass
 from functools import cache

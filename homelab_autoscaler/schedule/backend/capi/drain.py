@@ -4,8 +4,6 @@ Cluster API skips its pre-drain hooks, its drain and its wait for volumes unless
 or an externally managed control plane. See https://cluster-api.sigs.k8s.io/tasks/automated-machine-management/machine_deletions
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import VolumeAttachment

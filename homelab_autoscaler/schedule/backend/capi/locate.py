@@ -10,8 +10,6 @@ Node names repeat across clusters, so a wrong answer would drain another machine
 - The node in `status.nodeRef` is not replaced by a node from another API server, even if name and provider ID match.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 

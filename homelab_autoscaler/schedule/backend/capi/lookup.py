@@ -7,8 +7,6 @@ kinds in its spec may have changed since they were created. The bootstrap and in
 looked up under every kind that the Machine, the ScheduledMachine's status or its spec names.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import timedelta

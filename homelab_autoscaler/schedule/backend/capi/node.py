@@ -17,8 +17,6 @@ rules are:
 A conflict does not prevent the other changes.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
@@ -111,7 +109,7 @@ def applied_taints(node: CoreNode) -> tuple[NodeTaint, ...]:
     try:
         entries = annotation_values.parse_json(node.metadata.annotations.get(ANNOTATION_APPLIED_TAINTS, "[]"))
         taints = tuple(NodeTaint.model_validate(entry) for entry in entries)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return ()
     # These taints are copied to the status, so a value that the CRD rejects would block every status update.
     return () if len(taints) > MAX_ENTRIES or any(validate_taints(taints)) else taints

@@ -10,8 +10,6 @@ This is also the only module that handles the differences between the Machine ve
 - `status.nodeRef` only has a UID if the object is stored as v1beta1.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 

@@ -9,8 +9,6 @@ A step that fails does not stop the others. Only the Machine's deletion waits un
 See docs/design/reclaim.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING

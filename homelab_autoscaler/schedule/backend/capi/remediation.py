@@ -1,7 +1,5 @@
 """Decides when to replace a Machine that a MachineHealthCheck has marked for remediation."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 

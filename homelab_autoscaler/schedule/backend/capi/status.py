@@ -3,8 +3,6 @@
 These objects, called parts, are the Machine and its bootstrap and infrastructure objects.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import new_condition

@@ -1,7 +1,5 @@
 """Chooses the Kubernetes version of a new Machine. Without one, kubeadm's bootstrap provider creates no join data."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.runtime import ForbiddenError

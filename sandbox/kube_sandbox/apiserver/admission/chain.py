@@ -1,7 +1,5 @@
 """The admission chain. As in kube-apiserver, ValidatingAdmissionPolicies run first and webhooks second."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:

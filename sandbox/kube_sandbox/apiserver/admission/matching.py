@@ -1,7 +1,5 @@
 """Request matching and AdmissionRequest construction, shared by admission webhooks and policies."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from kube_sandbox.apiserver.auth.reviews import user_info

@@ -4,8 +4,6 @@ Audit annotations are ignored. Type checking and cost limits are not implemented
 resource permissions of the request's user.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 

@@ -3,8 +3,6 @@
 Error messages imitate those of kube-apiserver, including the ones from Go's HTTP client.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import binascii

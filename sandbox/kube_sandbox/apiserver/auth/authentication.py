@@ -4,8 +4,6 @@ Intended for loopback use only. A request without a token is anonymous if RBAC i
 permissions if RBAC is disabled.
 """
 
-from __future__ import annotations
-
 import secrets
 from typing import TYPE_CHECKING
 from urllib.parse import unquote

@@ -1,7 +1,5 @@
 """The RBAC authorizer, including privilege escalation prevention for roles and bindings."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 

@@ -3,8 +3,6 @@
 Reviews are evaluated on create and are never stored.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from kube_sandbox.apimachinery.status import invalid, invalid_value

@@ -4,8 +4,6 @@ Tokens are JWTs with the same claims as real ones. A token becomes invalid when 
 when its ServiceAccount or bound object is deleted.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import hmac

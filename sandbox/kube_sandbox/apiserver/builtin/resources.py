@@ -1,7 +1,5 @@
 """The list of built-in resources that the server registers at startup."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from kube_sandbox.apiserver.builtin import selectable_fields

@@ -1,7 +1,5 @@
 """The fields of built-in kinds that field selectors support, by (group, plural)."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:

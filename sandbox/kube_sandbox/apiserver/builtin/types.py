@@ -1,7 +1,5 @@
 """Field metadata of the built-in kinds, loaded from the generated `types.json`."""
 
-from __future__ import annotations
-
 from importlib.resources import files
 from typing import TYPE_CHECKING
 

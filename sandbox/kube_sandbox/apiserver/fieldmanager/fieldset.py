@@ -6,8 +6,6 @@ ancestors of members. Because `{}` is a member, `difference` and `intersection` 
 No public function modifies its arguments.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 import orjson

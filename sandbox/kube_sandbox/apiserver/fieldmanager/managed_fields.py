@@ -4,8 +4,6 @@ A `FieldSet` is a tree in the FieldsV1 format, in which the key `f:NAME` is a fi
 enclosing map or list itself. A `Shape` is the schema of a value, including how its maps and lists are merged.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, NamedTuple
 

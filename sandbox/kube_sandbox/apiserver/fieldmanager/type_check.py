@@ -1,7 +1,5 @@
 """The type check that server-side apply runs on a configuration before merging it."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from kube_sandbox.apiserver.patch.json_patch import json_equal

@@ -1,9 +1,7 @@
 """The context that all handlers use: the current request and the server's shared state."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Protocol
 
 from kube_sandbox.apiserver.store import Change, Collection, Key, Store, StoredObject
 from kube_sandbox.apiserver.writelog import Write, WriteLog
@@ -86,7 +84,7 @@ class AdmissionPlugin(Protocol):
         ...
 
 
-LogProvider: TypeAlias = "Callable[[JsonObject, str, Mapping[str, str]], Awaitable[AsyncIterator[bytes]]]"
+type LogProvider = Callable[[JsonObject, str, Mapping[str, str]], Awaitable[AsyncIterator[bytes]]]
 """Takes a Pod, a container name and the query parameters of a log request, and returns the log stream."""
 
 

@@ -4,8 +4,6 @@ An object is removed if nothing blocks its deletion. Otherwise it only gets a de
 the namespace controller and the kubelet do the remaining work, as in a real cluster.
 """
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 

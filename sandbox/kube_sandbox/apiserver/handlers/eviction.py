@@ -1,7 +1,5 @@
 """The pods/eviction subresource, which deletes a Pod if its PodDisruptionBudget allows it."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from kube_sandbox.apimachinery.objects import with_condition

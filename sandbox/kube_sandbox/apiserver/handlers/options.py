@@ -1,7 +1,5 @@
 """Parsing and validation of request options: CreateOptions, DeleteOptions, ListOptions and others."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 

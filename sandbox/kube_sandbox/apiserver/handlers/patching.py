@@ -6,8 +6,6 @@ Only server-side apply computes the owners. The other patch types return None an
 The errors imitate those of kube-apiserver, which is why some of them name Go types.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 import orjson

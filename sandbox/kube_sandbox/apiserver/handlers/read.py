@@ -1,7 +1,5 @@
 """The get and list verbs, including selectors, pagination and resourceVersion semantics."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 import re
@@ -233,7 +231,7 @@ def _decode_continue_token(token: str, namespace: str | None) -> tuple[int, Key]
         raise bad_request(f"invalid continue token: continue key is not valid: {error}") from None
     try:
         value = dict(orjson.loads(raw))
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         # Imitate the message of Go's JSON parser.
         first = raw[:1].decode("latin-1")
         char = first if first.isprintable() and first.isascii() else f"\\u{ord(first or chr(0)):04x}"

@@ -1,7 +1,5 @@
 """The scale, binding, finalize and log subresources, and the rejection of exec, attach, portforward and proxy."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from kube_sandbox.apimachinery.status import (

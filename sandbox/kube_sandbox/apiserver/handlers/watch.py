@@ -3,8 +3,6 @@
 As in etcd, a revision is a resourceVersion as an integer.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from typing import TYPE_CHECKING
@@ -108,7 +106,7 @@ class WatchHandler:
         backlog: list[bytes],
         *,
         expired: bool,
-    ) -> AsyncGenerator[bytes, None]:
+    ) -> AsyncGenerator[bytes]:
         """Yield the backlog, then changes and bookmarks until the watch ends.
 
         If `expired`, the requested revision is too old and the only event is the error.
@@ -156,7 +154,7 @@ class WatchHandler:
 class _WatchStream:
     """The chunks of a watch. Unlike a plain generator, it cleans up even if closed before the first chunk."""
 
-    def __init__(self, chunks: AsyncGenerator[bytes, None], on_close: Callable[[], None]) -> None:
+    def __init__(self, chunks: AsyncGenerator[bytes], on_close: Callable[[], None]) -> None:
         self._chunks = chunks
         self._on_close = on_close
 

@@ -5,10 +5,8 @@ the result. Only admission can yield to the event loop, so a write without admis
 the object changed while admission was running.
 """
 
-from __future__ import annotations
-
 import uuid
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from kube_sandbox.apimachinery.status import (
     Cause,
@@ -46,7 +44,7 @@ _META_KEYS = {"apiVersion", "kind", "metadata"}
 
 # Computes the new object from the stored one, which is None if it does not exist. It may modify its argument and may
 # raise `ApiStatusError`. The second result is the field owners for server-side apply, and None for any other write.
-UpdateFunc: TypeAlias = "Callable[[JsonObject | None], tuple[JsonObject, FieldOwners | None]]"
+type UpdateFunc = Callable[[JsonObject | None], tuple[JsonObject, FieldOwners | None]]
 
 
 class WriteHandler:

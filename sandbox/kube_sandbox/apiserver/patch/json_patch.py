@@ -1,7 +1,5 @@
 """JSON patch (RFC 6902). As in kube-apiserver, `replace` adds a key that is missing."""
 
-from __future__ import annotations
-
 import copy
 import re
 from typing import Any
@@ -173,5 +171,5 @@ def json_equal(first: Any, second: Any) -> bool:
     if isinstance(first, dict):
         return all(json_equal(value, second[key]) for key, value in first.items())
     if isinstance(first, list):
-        return all(map(json_equal, first, second))
+        return all(map(json_equal, first, second, strict=False))
     return isinstance(first, bool) is isinstance(second, bool)

@@ -7,8 +7,6 @@ Supported directives: `$patch` (delete, replace, merge), `$deleteFromPrimitiveLi
 the list.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from kube_sandbox.apiserver.patch.merge_patch import merge as merge_untyped

@@ -1,8 +1,6 @@
 """API discovery documents, both legacy and aggregated, and the /version document."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -10,7 +8,6 @@ if TYPE_CHECKING:
     from kube_sandbox.apimachinery.types import JsonObject
     from kube_sandbox.apiserver.registry.resources import Registry, Resource, Subresource
 
-T = TypeVar("T")
 # The Kubernetes version that this server emulates. A kubectl wrapper may use it to pick a matching kubectl.
 VERSION: JsonObject = {
     "major": "1",
@@ -49,7 +46,7 @@ class Discovery:
         self._cache: dict[Any, Any] = {}
         self._registry_generation = -1
 
-    def _cached(self, key: Any, build: Callable[[], T]) -> T:
+    def _cached[T](self, key: Any, build: Callable[[], T]) -> T:
         if self._registry_generation != self._registry.generation:
             self._cache.clear()
             self._registry_generation = self._registry.generation

@@ -1,7 +1,5 @@
 """Formatting of ages and durations in the style of kubectl."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 

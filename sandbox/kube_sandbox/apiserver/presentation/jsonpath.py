@@ -4,8 +4,6 @@ It supports fields (`.a.b`, `['a']`, `['a','b']`), indexes, `[*]` and filters th
 (`[?(@.type=="Ready")]`). Other syntax, such as recursive descent, matches nothing.
 """
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 from typing import Any

@@ -1,7 +1,5 @@
 """Content negotiation based on the Accept header."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 from typing import NamedTuple
 

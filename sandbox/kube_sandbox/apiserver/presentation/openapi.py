@@ -3,8 +3,6 @@
 Custom resources use the schema of their CRD. Schemas of built-in kinds have fields and types but no descriptions.
 """
 
-from __future__ import annotations
-
 import hashlib
 from typing import TYPE_CHECKING, Any
 

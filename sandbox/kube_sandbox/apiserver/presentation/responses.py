@@ -1,7 +1,5 @@
 """Encoding of objects and lists in the representation that the client requested."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 import orjson

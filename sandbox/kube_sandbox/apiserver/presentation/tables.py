@@ -1,7 +1,5 @@
 """Conversion of objects to a meta.k8s.io/v1 Table, which `kubectl get` prints."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 import orjson

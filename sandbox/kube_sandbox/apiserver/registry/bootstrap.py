@@ -1,7 +1,5 @@
 """The default objects that exist in a new cluster."""
 
-from __future__ import annotations
-
 import uuid
 
 from kube_sandbox.apiserver.handlers.context import SYSTEM_NAMESPACES, ServerState

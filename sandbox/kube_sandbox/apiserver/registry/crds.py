@@ -4,8 +4,6 @@ It runs synchronously within each commit, so a resource is served by the time th
 creating its CRD.
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Validation of ObjectMeta, and the metadata fields that the server manages."""
 
-from __future__ import annotations
-
 import secrets
 from typing import TYPE_CHECKING, Any
 

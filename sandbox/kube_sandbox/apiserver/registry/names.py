@@ -3,8 +3,6 @@
 Each function returns kube-apiserver's error messages. The result is empty for a valid value.
 """
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 

@@ -1,7 +1,5 @@
 """The description of a served resource, built-in or custom, and the registry of all served resources."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 

@@ -1,10 +1,8 @@
 """Parsing and matching of label and field selectors, with kube-apiserver's error messages."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from kube_sandbox.apimachinery.status import bad_request
 from kube_sandbox.apiserver.registry import names
@@ -200,7 +198,7 @@ def format_label_selector(selector: JsonObject | None) -> str:
     return ",".join(term for _, term in sorted(terms))
 
 
-FieldGetter: TypeAlias = "Callable[[JsonObject], str]"
+type FieldGetter = Callable[[JsonObject], str]
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,8 +5,6 @@ in `cel_libraries`. Cost limits and static type checking are not implemented. An
 the CRD is created or fails during evaluation.
 """
 
-from __future__ import annotations
-
 import pickle
 import re
 from dataclasses import dataclass
@@ -205,7 +203,7 @@ class ValidationRule:
         if self.message_expression:
             try:
                 message = run(self.message_expression, variables)
-            except (CelError, RuntimeError, ValueError, TypeError, KeyError):
+            except CelError, RuntimeError, ValueError, TypeError, KeyError:
                 message = None
             if isinstance(message, str) and message.strip() and "\n" not in message:
                 return message

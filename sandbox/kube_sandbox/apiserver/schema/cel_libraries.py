@@ -7,8 +7,6 @@ Not implemented: named formats, semantic versions, `format` verbs other than `%s
 (`a.?b`).
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Callable

@@ -4,8 +4,6 @@ The items of a set-type list (`shape.is_set`) must be unique. The items of a map
 in their key fields (`shape.keys`). Lists in `metadata` are skipped, because the CRD's schema does not define them.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from kube_sandbox.apiserver.patch.json_patch import json_equal

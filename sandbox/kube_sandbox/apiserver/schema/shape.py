@@ -4,8 +4,6 @@ Defaulting, pruning, strict decoding, strategic merge patch and field ownership 
 Shapes come from the generated table of built-in types or from the OpenAPI schema of a CRD.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Literal
 

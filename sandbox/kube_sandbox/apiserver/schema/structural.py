@@ -7,8 +7,6 @@ support `nullable`, `x-kubernetes-int-or-string` or boolean exclusive bounds. Th
 kube-apiserver's messages. `x-kubernetes-list-type` is checked in the module `list_types`.
 """
 
-from __future__ import annotations
-
 import copy
 from typing import TYPE_CHECKING, Any
 

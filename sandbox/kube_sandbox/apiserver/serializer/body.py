@@ -1,7 +1,5 @@
 """Parsing of JSON, YAML and protobuf request bodies, with limits on size and depth."""
 
-from __future__ import annotations
-
 import json
 from typing import TYPE_CHECKING, Any
 
@@ -206,7 +204,7 @@ def duplicate_fields(data: bytes) -> list[str]:
 
     try:
         root = json.loads(data, object_pairs_hook=build_object)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return []
     if not repeated_keys_by_id:
         return []

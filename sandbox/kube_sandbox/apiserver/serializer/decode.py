@@ -4,8 +4,6 @@ Unknown fields are dropped and reported, nulls are treated as absent, and a valu
 Timestamps are normalized. Fields without `omitempty` are set to their zero values.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import re
@@ -188,7 +186,7 @@ def _parse_timestamp(value: str, pattern: re.Pattern[str], layout: str) -> datet
     try:
         if pattern.fullmatch(value):
             return datetime.fromisoformat(value.upper()).astimezone(UTC)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         pass
     raise DecodeError(f'parsing time "{value}" as "{layout}": cannot parse "{value}" as "{layout}"')
 
@@ -203,7 +201,7 @@ def _decode_bytes(value: Any, go_field: str) -> str:
         raise _type_error(value, go_field, "[]uint8")
     try:
         base64.b64decode(value, validate=True)
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         bad_index = next(
             (index for index, char in enumerate(value) if not (char.isalnum() or char in "+/=")), len(value)
         )

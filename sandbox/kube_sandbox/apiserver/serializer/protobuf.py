@@ -13,13 +13,11 @@ The type table (`builtin/types.json`) has one entry per field, with these keys:
 The wire format is described at https://protobuf.dev/programming-guides/encoding/.
 """
 
-from __future__ import annotations
-
 import base64
 import struct
 from datetime import UTC, datetime, timedelta
 from functools import cache
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 import orjson
 
@@ -41,7 +39,7 @@ _WIRE_LENGTH_PREFIXED = 2
 _WIRE_FIXED32 = 5
 
 # Maps a field number to (JSON name, type table entry), or to the layout of a message that is inlined in JSON.
-_Layout: TypeAlias = "dict[int, tuple[str, JsonObject] | _Layout]"
+type _Layout = dict[int, tuple[str, JsonObject] | _Layout]
 
 
 class ProtobufError(ValueError):

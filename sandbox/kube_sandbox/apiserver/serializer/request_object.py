@@ -1,7 +1,5 @@
 """Conversion of a request body to an object of the expected kind, including field validation."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 import orjson

@@ -3,8 +3,6 @@
 A collection holds all objects of one resource. As in etcd, a revision is a resourceVersion as an integer.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 

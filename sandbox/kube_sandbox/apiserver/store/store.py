@@ -9,8 +9,6 @@ that is called for every commit in any collection.
 The store is not thread-safe. It is used from one asyncio event loop and never awaits, so every call is atomic.
 """
 
-from __future__ import annotations
-
 import bisect
 from collections import deque
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """The queue of changes between the store and one watch request."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """A self-signed serving certificate. kubectl sends tokens only over TLS, so authentication requires one."""
 
-from __future__ import annotations
-
 import ipaddress
 import ssl
 import tempfile

@@ -1,7 +1,5 @@
 """The HTTP/1.1 transport, built on aiohttp's low-level server."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ipaddress
@@ -154,7 +152,7 @@ class HttpServer:
                 if chunk:
                     await response.write(chunk)
             await response.write_eof()
-        except (ConnectionError, asyncio.CancelledError):
+        except ConnectionError, asyncio.CancelledError:
             # The client disconnected or the server is stopping.
             _abort_connection(request)
         finally:

@@ -4,8 +4,6 @@ Requests pass through the full pipeline, including RBAC, fault injection, admiss
 serialized, so callers never share objects with the store.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 

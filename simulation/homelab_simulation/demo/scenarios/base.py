@@ -3,8 +3,6 @@
 Every component runs as a separate process. This process acts as the user, who creates objects and watches the result.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sys

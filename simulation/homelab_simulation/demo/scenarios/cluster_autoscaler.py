@@ -1,7 +1,5 @@
 """The demo scenario in which a simulated Cluster Autoscaler requests machines for pending pods, and releases them."""
 
-from __future__ import annotations
-
 import base64
 import json
 from typing import TYPE_CHECKING, Final

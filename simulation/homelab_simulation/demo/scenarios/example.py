@@ -1,10 +1,8 @@
 """The steps of each use case in docs/use-cases. Names, times and manifests come from the example's files."""
 
-from __future__ import annotations
-
 from functools import partial
 from itertools import pairwise
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Job, Pod
@@ -113,7 +111,7 @@ def _nas(demo: ExamplePlayer) -> None:
 def _run_backup(demo: ExamplePlayer, reason: str) -> None:
     demo.replaces("Clock", "the demo starts the CronJob's Job immediately")
     cron_job, machine = demo.files.find("CronJob"), demo.files.slots[0].name
-    job = cron_job | {"kind": "Job", "spec": cron_job["spec"]["jobTemplate"]["spec"]}
+    job: dict[str, Any] = cron_job | {"kind": "Job", "spec": cron_job["spec"]["jobTemplate"]["spec"]}
     own_claims = {body["metadata"]["name"] for body in demo.files.find_all("PersistentVolumeClaim")}
     for volume in job["spec"]["template"]["spec"].get("volumes", ()):
         claim = volume.get("persistentVolumeClaim", {}).get("claimName")

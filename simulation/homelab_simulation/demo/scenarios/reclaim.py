@@ -4,8 +4,6 @@ The machine is simulated. The game and the agent that detects it are real local 
 on the workstation.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

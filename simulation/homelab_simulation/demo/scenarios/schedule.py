@@ -4,8 +4,6 @@ Schedule windows follow the API server's wall clock, and the night lasts twelve 
 forward. All processes keep running and learn the new time from the API server's next response.
 """
 
-from __future__ import annotations
-
 import json
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final

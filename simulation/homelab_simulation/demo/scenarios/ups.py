@@ -3,8 +3,6 @@
 The NUT server is a stand-in that runs in this process. The operator reads it as it reads a real one.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from rich.console import Group as Lines

@@ -1,7 +1,5 @@
 """The default demo scenario. A pending pod wakes the only machine with a GPU, which powers off when it is idle."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names

@@ -8,8 +8,6 @@ re-created if deleted, and removed with the Mirror. Owner references cannot cros
 cleanup instead of the garbage collector.
 """
 
-from __future__ import annotations
-
 import contextlib
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Run the fault campaign (`make faults`). Exits with code 1 if a plan fails. See docs/contributing/testing.md."""
 
-from __future__ import annotations
-
 import argparse
 import gc
 import multiprocessing

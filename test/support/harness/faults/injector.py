@@ -7,8 +7,6 @@ Several threads write, so sequence numbers differ between runs. A `WritePoint` i
 with the same method, object and fields.
 """
 
-from __future__ import annotations
-
 import re
 import threading
 import time

@@ -1,7 +1,5 @@
 """Predicates that match the operator's API requests, for use with `ApiProxy.hold`."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from homelab_api import names

@@ -4,8 +4,6 @@ The method follows Sieve (OSDI'22). An error that later heals shows only in the 
 the API, so the power ledger is compared too.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ The writes are taken from the clean run, so a new write in the operator is cover
 Sieve (OSDI'22), with the power ledger as an additional oracle. See docs/contributing/testing.md.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import zlib

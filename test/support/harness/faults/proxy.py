@@ -4,8 +4,6 @@ A manager uses the proxy's kubeconfig like any other. The same faults therefore 
 managers, and for embedded and real control planes. Without rules, all traffic is forwarded unchanged.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re
@@ -335,7 +333,7 @@ class _Handler(BaseHTTPRequestHandler):
                 self._watch(request)
                 return
             reply = self.proxy.respond(request, self.headers.get("Content-Type") or "application/json")
-        except (ConnectionAbortedError, TransportError):
+        except ConnectionAbortedError, TransportError:
             self.close_connection = True
             return
         self._send(reply)
@@ -369,7 +367,7 @@ class _Handler(BaseHTTPRequestHandler):
                 self.wfile.write(b"%x\r\n%s\n\r\n" % (len(line) + 1, line))
                 self.wfile.flush()
             self.wfile.write(b"0\r\n\r\n")
-        except (OSError, TransportError):
+        except OSError, TransportError:
             return
         finally:
             upstream.close()

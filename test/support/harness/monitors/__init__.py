@@ -6,8 +6,6 @@ the UPS and W for wakes. Every monitor needs a unit test that makes it report a 
 docs/design/crash-safety.md.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from harness.monitors.base import Monitor, ReplayState, RunHistory, TargetRead

@@ -1,7 +1,5 @@
 """The `Monitor` base class, the replayed cluster state, and helpers for reading raw objects."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from bisect import bisect_right
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """Monitors for the phase transitions, deadlines and deletion of claims."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 

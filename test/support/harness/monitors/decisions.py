@@ -1,7 +1,5 @@
 """Monitors that check the reason for each power command and each ejection against the ground truth."""
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final

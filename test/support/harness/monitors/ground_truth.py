@@ -4,8 +4,6 @@ The inputs are the machines' power ledger and what users, sources and the operat
 that the operator keeps on a slot are never read, so a wrong record cannot hide a violation.
 """
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from dataclasses import dataclass

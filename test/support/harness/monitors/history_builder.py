@@ -1,7 +1,5 @@
 """Builds synthetic run histories for the unit tests of the monitors."""
 
-from __future__ import annotations
-
 import copy
 import itertools
 import json

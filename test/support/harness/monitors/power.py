@@ -1,7 +1,5 @@
 """Monitors for power commands."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from datetime import timedelta
 from typing import TYPE_CHECKING

@@ -3,8 +3,6 @@
 A machine counts as reclaimed if a NodeReclaim refers to its slot or its Node has an unprocessed reclaim request.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """Monitors for the requests of users, and for the one claim that serves all requests."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 

@@ -4,8 +4,6 @@ They use the operator's own pure functions, which have separate tests, to decide
 check is how the operator acts on the result.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final

@@ -1,7 +1,5 @@
 """Monitors for standalone machines and for machines that depend on others."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """Monitors for the system as a whole: target size, secret leaks and convergence."""
 
-from __future__ import annotations
-
 import json
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final, NamedTuple

@@ -1,7 +1,5 @@
 """Monitors for power cuts. `NoCommandWithoutReason` checks that no machine is started during one."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from harness.monitors.base import (

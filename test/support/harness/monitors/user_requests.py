@@ -1,7 +1,5 @@
 """Tracks what users have requested. What the operator writes into the requests annotation is never trusted."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """Monitors for wake on demand and maintenance wake."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from harness.monitors.base import (

@@ -1,7 +1,5 @@
 """Monitors for write preconditions, and for the labels, annotations, taints and locks that the operator changes."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 

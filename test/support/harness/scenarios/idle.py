@@ -1,7 +1,5 @@
 """Scenarios in which wake on demand releases an idle machine, or keeps it for a pod."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from harness.scenarios.lifecycle import Scenario, boot

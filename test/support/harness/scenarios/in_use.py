@@ -1,7 +1,5 @@
 """Scenarios in which an activity check delays the machine's only power-off."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING, Final
 

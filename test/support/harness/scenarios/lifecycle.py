@@ -6,8 +6,6 @@ progressed, it pauses the machine there, for example with a readiness taint that
 A claim is "committed" while it has the operator's finalizer, because its machine may have been powered on.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """Scenarios in which the operator boots a machine for maintenance."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 

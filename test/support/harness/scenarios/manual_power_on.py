@@ -1,7 +1,5 @@
 """Scenarios in which a person powers the machine on, and it stays on for its owner or for `manualPowerOn.keepFor`."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, Final
 
 from harness.owner import RECLAIM_COMMANDS, MachineOwner

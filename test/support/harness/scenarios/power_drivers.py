@@ -1,7 +1,5 @@
 """Scenarios in which the built-in Redfish driver controls the machine. They run only on virtual time."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING, Final
 

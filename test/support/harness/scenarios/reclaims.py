@@ -4,8 +4,6 @@ The owner annotates the Node, as the agent does. Most scenarios end with the mac
 and its power state is unchanged.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from harness.owner import RECLAIM_COMMANDS, MachineOwner

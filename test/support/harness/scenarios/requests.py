@@ -1,7 +1,5 @@
 """Scenarios for the requests that users store on a slot, and for requests that share one claim."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from functools import partial

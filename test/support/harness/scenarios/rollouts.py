@@ -1,7 +1,5 @@
 """Scenarios in which a DaemonSet wakes a machine whose Node is kept."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from harness.scenarios.lifecycle import Scenario, boot_and_shut_down, wait_until_asleep

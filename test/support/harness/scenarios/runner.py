@@ -1,7 +1,5 @@
 """Runs a scenario in real time against a manager with threads, and collects the result."""
 
-from __future__ import annotations
-
 import time
 import traceback
 from datetime import UTC, datetime, timedelta

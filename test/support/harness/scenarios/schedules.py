@@ -4,8 +4,6 @@ Most open and close windows with an override, which is precise to the second, so
 use regular windows run only on virtual time.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final
 

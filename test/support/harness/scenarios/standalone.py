@@ -1,7 +1,5 @@
 """Scenarios for a machine that is not a node, and for a node that depends on such a machine."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Final

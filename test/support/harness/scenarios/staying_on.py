@@ -1,7 +1,5 @@
 """Scenarios in which a machine stays on although it has lost its claim or its startup Job."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from harness.owner import MachineOwner

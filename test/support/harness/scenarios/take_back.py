@@ -1,7 +1,5 @@
 """Scenarios in which a shutdown is taken back. Each ends with the machine's only power-off."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """Scenarios in which a power cut sheds the machine, and its stored request boots it afterwards."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UPS_SPEC

@@ -1,7 +1,5 @@
 """Scenarios in which a pending pod wakes the machine."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from virtual.pending_pods import CAPACITY, NEVER_SCHEDULED, create_pending_pod

@@ -2,8 +2,6 @@
 
 # ruff: noqa: T201 - a command line tool
 
-from __future__ import annotations
-
 import argparse
 import gc
 import sys

@@ -1,7 +1,5 @@
 """A random pool of machines, and the things that its users can do to it."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """A random pool that also uses wake on demand, a UPS, maintenance wake or rollouts."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 

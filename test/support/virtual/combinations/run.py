@@ -1,7 +1,5 @@
 """Runs the random scenario of one seed and checks it."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import random

@@ -1,7 +1,5 @@
 """Formats the history of a run as a timeline for failure messages."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from harness.monitors.base import annotations, conditions, is_deleting, phase, unsuspended_job

@@ -1,7 +1,5 @@
 """Tests for the `schedule` command: the chart, time formatting, and the extend and skip overrides."""
 
-from __future__ import annotations
-
 import io
 from datetime import UTC, datetime, timedelta
 from zoneinfo import ZoneInfo

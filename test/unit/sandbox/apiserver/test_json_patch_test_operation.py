@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 
 from kube_sandbox.apiserver.patch.json_patch import JsonPatchError, apply

@@ -1,7 +1,5 @@
 """Configures the reclaim agent of a node in a workload cluster. The agent controller only sees management nodes."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import new_condition

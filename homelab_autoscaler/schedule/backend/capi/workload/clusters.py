@@ -1,7 +1,5 @@
 """Keeps one connection for each kubeconfig that a ScheduledMachine uses."""
 
-from __future__ import annotations
-
 import threading
 from dataclasses import dataclass
 from functools import partial

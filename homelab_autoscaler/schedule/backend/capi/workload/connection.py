@@ -4,8 +4,6 @@ Nodes are not cached. A reconcile reads its node from the API server, so it neve
 outage. The watch only triggers reconciles.
 """
 
-from __future__ import annotations
-
 import random
 import threading
 from contextlib import closing

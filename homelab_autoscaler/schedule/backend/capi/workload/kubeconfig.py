@@ -5,8 +5,6 @@ fixed list of fields is therefore accepted, and the `kubernetes` package, which 
 error message contains a value from the kubeconfig.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import re
@@ -79,7 +77,7 @@ class Kubeconfig:
                 context.load_verify_locations(cadata=self.ca.decode("ascii"))
             else:
                 context.load_default_certs()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             raise KubeconfigError("certificate-authority-data is not a PEM certificate. Replace it") from None
         if self.certificate or self.key:
             try:

@@ -4,8 +4,6 @@ A socket timeout limits only a single read. A server could therefore keep a thre
 or use up the memory with an endless response. These connections limit the whole response.
 """
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import ssl
@@ -29,7 +27,8 @@ class _UncompressedPool(urllib3.HTTPSConnectionPool):
     """Never decompresses a response, which would bypass the size limit."""
 
     def urlopen(self, *args: Any, **kwargs: Any) -> urllib3.BaseHTTPResponse:
-        return super().urlopen(*args, **kwargs | {"decode_content": False})
+        kwargs["decode_content"] = False
+        return super().urlopen(*args, **kwargs)
 
 
 class GuardedTransport(Transport):

@@ -4,9 +4,7 @@ A `Cell` is a function that computes a column's value from an object and the cur
 `priority` above 0 is shown only with `-o wide`.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from kube_sandbox.apiserver.presentation.durations import format_age
 from kube_sandbox.apiserver.registry.resources import Column
@@ -18,7 +16,7 @@ if TYPE_CHECKING:
 
     from kube_sandbox.apimachinery.types import JsonObject
 
-Cell: TypeAlias = "Callable[[JsonObject, datetime], Any]"
+type Cell = Callable[[JsonObject, datetime], Any]
 NONE = "<none>"
 UNSET = "<unset>"
 

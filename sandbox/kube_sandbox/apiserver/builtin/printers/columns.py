@@ -1,7 +1,5 @@
 """Table columns of the built-in kinds. kubectl shows columns of priority 1 only with `-o wide`."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import TYPE_CHECKING
 

@@ -4,8 +4,6 @@ The two groups name their fields differently, so most cells try several names. C
 `kubectl get -o wide`.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from kube_sandbox.apiserver.builtin.printers.cells import Cell, field_cell, string_column

@@ -1,7 +1,5 @@
 """Table columns of Services, Ingresses, IngressClasses and NetworkPolicies."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from kube_sandbox.apiserver.builtin.printers.cells import (

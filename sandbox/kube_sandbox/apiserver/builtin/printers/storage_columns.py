@@ -1,7 +1,5 @@
 """Table columns of PersistentVolumes, PersistentVolumeClaims and the storage.k8s.io kinds."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from kube_sandbox.apiserver.builtin.printers.cells import (

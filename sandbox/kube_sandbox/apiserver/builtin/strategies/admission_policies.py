@@ -1,7 +1,5 @@
 """Strategies for ValidatingAdmissionPolicy and ValidatingAdmissionPolicyBinding."""
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING, Final
 

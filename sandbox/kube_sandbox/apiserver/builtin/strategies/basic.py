@@ -3,8 +3,6 @@
 A strategy holds the defaulting and validation of one kind, like a REST strategy in k8s.io/apiserver.
 """
 
-from __future__ import annotations
-
 import base64
 import re
 from typing import TYPE_CHECKING, Any

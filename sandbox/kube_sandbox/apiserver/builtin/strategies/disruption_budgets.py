@@ -1,7 +1,5 @@
 """Strategy for PodDisruptionBudgets."""
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING, Any
 

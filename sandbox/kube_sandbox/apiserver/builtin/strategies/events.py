@@ -3,8 +3,6 @@
 Events are stored as core/v1. events.k8s.io/v1 renames some fields and validates new Events more strictly.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from kube_sandbox.apimachinery.status import Cause, invalid_value, required

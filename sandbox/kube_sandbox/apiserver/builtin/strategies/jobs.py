@@ -1,7 +1,5 @@
 """Strategies for Jobs and CronJobs: the defaulting and validation that the API server runs on each write."""
 
-from __future__ import annotations
-
 import copy
 from typing import TYPE_CHECKING, Any
 

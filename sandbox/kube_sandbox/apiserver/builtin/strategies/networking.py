@@ -1,7 +1,5 @@
 """Strategies for Ingresses, IngressClasses and NetworkPolicies."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from kube_sandbox.apimachinery.status import Cause, invalid_value, required

@@ -1,7 +1,5 @@
 """Strategy for Nodes."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from kube_sandbox.apimachinery.status import Cause, forbidden_field

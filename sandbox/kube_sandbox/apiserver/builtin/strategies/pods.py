@@ -1,7 +1,5 @@
 """Defaulting and validation of Pods (their `Strategy`), including the defaults shared with Pod templates."""
 
-from __future__ import annotations
-
 import copy
 import re
 from typing import TYPE_CHECKING

@@ -3,8 +3,6 @@
 Privilege escalation is checked in `auth/rbac.py`.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from kube_sandbox.apimachinery.status import Cause, go_value, invalid_value, required, unsupported_value

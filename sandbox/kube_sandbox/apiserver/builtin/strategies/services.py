@@ -3,8 +3,6 @@
 Nothing listens on these addresses. They are allocated because clients treat a Service without one as not ready.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from typing import TYPE_CHECKING, Final
 

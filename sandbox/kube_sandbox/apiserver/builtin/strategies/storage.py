@@ -3,8 +3,6 @@
 The API server only stores these objects. It does not bind or provision volumes.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from kube_sandbox.apimachinery.status import Cause, required

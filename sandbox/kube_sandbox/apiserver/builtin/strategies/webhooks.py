@@ -1,7 +1,5 @@
 """Defaulting and validation of ValidatingWebhookConfigurations, bundled as a `Strategy`."""
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit

@@ -3,8 +3,6 @@
 As in kube-apiserver, a strategy is the kind-specific part of a write, such as defaulting and validation.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Validation of node affinity in Pods and Pod templates."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from kube_sandbox.apimachinery.status import Cause, forbidden_field, invalid_value, required

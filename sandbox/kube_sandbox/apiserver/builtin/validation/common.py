@@ -1,7 +1,5 @@
 """Validation of the labels, annotations, selectors and names that occur in the specs of many kinds."""
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """Validation and rounding of container resource requests and limits."""
 
-from __future__ import annotations
-
 import math
 from fractions import Fraction
 from typing import TYPE_CHECKING, Final

@@ -1,7 +1,5 @@
 """Defaulting and validation of CustomResourceDefinitions."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from kube_sandbox.apimachinery.status import (

@@ -1,7 +1,5 @@
 """Validation of Pod specs and Pod templates."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from kube_sandbox.apimachinery.status import Cause, duplicate, invalid_value, required, unsupported_value

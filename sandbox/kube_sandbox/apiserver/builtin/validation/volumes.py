@@ -1,7 +1,5 @@
 """Validation of the volumes in Pods and Pod templates."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from kube_sandbox.apimachinery.status import Cause, duplicate, forbidden_field, invalid_value, required

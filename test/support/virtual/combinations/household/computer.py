@@ -1,7 +1,5 @@
 """The ground truth about one machine: its real state, and what the person has asked for."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, field
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """Estimates from the ground truth whether a machine is in the backoff after failed boots. See docs/design/claims.md."""
 
-from __future__ import annotations
-
 import math
 from typing import Final
 

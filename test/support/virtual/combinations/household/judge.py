@@ -4,8 +4,6 @@ The inputs are the ground truth, the workloads' pods, and the parts of the Node 
 must not import the operator, or read its claims, slots, Jobs or annotations.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from typing import TYPE_CHECKING, Final

@@ -3,8 +3,6 @@
 The replacements run in the driver's thread while the event loop waits. See `virtual.drivers`.
 """
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from functools import partial

@@ -1,7 +1,5 @@
 """The pools of one example, and everything that the person does to them."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 from collections import Counter

@@ -1,7 +1,5 @@
 """Counts the shutdowns after which a machine booted at once, although no driver powered it on."""
 
-from __future__ import annotations
-
 import math
 from typing import Final
 

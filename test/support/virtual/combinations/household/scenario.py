@@ -1,7 +1,5 @@
 """Chooses the person's actions and the pauses between them."""
 
-from __future__ import annotations
-
 import random
 from typing import TYPE_CHECKING, Final
 

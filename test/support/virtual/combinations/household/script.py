@@ -1,7 +1,5 @@
 """Runs `run MACHINE -- COMMAND` on virtual time."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import math

@@ -1,7 +1,5 @@
 """Adds standalone machines, the pods that need them and their dependents to the household."""
 
-from __future__ import annotations
-
 import math
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final

@@ -1,7 +1,5 @@
 """Checks the household's rules for standalone machines and their dependents, with the same inputs as `judge`."""
 
-from __future__ import annotations
-
 import math
 from typing import TYPE_CHECKING
 
