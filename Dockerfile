@@ -1,8 +1,8 @@
 # The image for the operator, its Jobs and the agent. Build it with `make image`; see docs/guides/image.md.
 # Its three layers are ordered by how often they change: the system with Python, the libraries, and the operator.
 #
-# To pin the base image, pass its digest: --build-arg BASE=python:3.11-slim@sha256:DIGEST
-ARG BASE=python:3.11-slim
+# To pin the base image, pass its digest: --build-arg BASE=python:3.14-slim@sha256:DIGEST
+ARG BASE=python:3.14-slim
 
 # Not part of the image. hack/image/build.py builds this stage first to detect a missing emulator.
 FROM ${BASE} AS platform-check

@@ -1,6 +1,7 @@
 # Run `make help` for a list of targets. Each target installs the Python packages that it needs into .venv.
 .DEFAULT_GOAL := help
 
+# Python 3.15 has no wheel of atheris, and its wheel of orjson needs a newer glibc than that of Debian 12.
 PYTHON_VERSION := $(shell cat .python-version)
 PYTHON ?= $(shell python$(PYTHON_VERSION) --version >/dev/null 2>&1 && echo python$(PYTHON_VERSION) || echo python3)
 VENV ?= .venv
@@ -78,7 +79,7 @@ test-all: ## Run all suites that need no container engine (needs root and microm
 	@failed=0; for suite in short slow exhaustive; do $(MAKE) --no-print-directory test SUITE=$$suite || failed=1; done; \
 	$(MAKE) --no-print-directory parallel-checks SAMPLE= PARTNERS=partners SCENARIOS='cluster and not kubelet' \
 		CHECKS="test-cluster test-partners test-security test-argocd test-home-assistant test-chart test-runtime \
-		test-monitoring test-web-ui test-kinds test-scheduler test-newest-python fuzz" || failed=1; \
+		test-monitoring test-web-ui test-kinds test-scheduler fuzz" || failed=1; \
 	$(MAKE) --no-print-directory bench BRIEF=1 ARGS= || failed=1; \
 	exit $$failed
 
@@ -296,32 +297,17 @@ IMAGE_TESTS = $(AS_ROOT) env PATH="$$PATH:/usr/sbin:/sbin" IMAGE_ARCHIVE=$(IMAGE
 test-runtime: servers
 	@$(IMAGE_TESTS) -k environment
 
-# The newest Python for which every locked package has a wheel.
-NEWEST_PYTHON ?= 3.14
-NEWEST := $(abspath $(VENV))/python-$(NEWEST_PYTHON)
-
-$(NEWEST)/.installed: $(TEST_LOCKS:%=requirements/%.lock) $(PROJECT_ENV)
-	@test -x $(NEWEST)/bin/python || $(CONDA) $(NEWEST) --no-pyc python=$(NEWEST_PYTHON) python-gil
-	@$(INSTALL_LOCKED) --python $(NEWEST)/bin/python --only-binary :all: $(TEST_LOCKS:%=-r requirements/%.lock)
-	@$(INSTALL_PROJECT) --python $(NEWEST)/bin/python
-	@touch $@
-
-# Run the unit tests on the newest supported Python (needs micromamba).
-.PHONY: test-newest-python
-test-newest-python: $(NEWEST)/.installed
-	@$(NEWEST)/bin/python -m pytest --suite=short test/unit
-
-# Home Assistant needs a newer Python and pins its own libraries, so it has a separate environment and no lock file.
+# Home Assistant pins its own libraries, so it has a separate environment and no lock file.
 HOME_ASSISTANT_VERSION ?= 2026.12.3
 # The requirements of the integrations mqtt, hassio and recorder. Home Assistant's own constraints select their versions.
 HOME_ASSISTANT_LIBRARIES := aiohasupervisor fnv-hash-fast paho-mqtt psutil-home-assistant SQLAlchemy
 HOME_ASSISTANT := $(abspath $(VENV))/home-assistant-$(HOME_ASSISTANT_VERSION)
 
 $(HOME_ASSISTANT)/.installed: | $(INSTALLED)-installer
-	@test -x $(HOME_ASSISTANT)/bin/python || $(CONDA) $(HOME_ASSISTANT) --no-pyc python=$(NEWEST_PYTHON) python-gil
+	@test -x $(HOME_ASSISTANT)/bin/python || $(CONDA) $(HOME_ASSISTANT) --no-pyc python=$(PYTHON_VERSION) python-gil
 	@$(UV) pip install --quiet --no-config --python $(HOME_ASSISTANT)/bin/python homeassistant==$(HOME_ASSISTANT_VERSION)
 	@$(UV) pip install --quiet --no-config --python $(HOME_ASSISTANT)/bin/python $(HOME_ASSISTANT_LIBRARIES) \
-		--constraints $(HOME_ASSISTANT)/lib/python$(NEWEST_PYTHON)/site-packages/homeassistant/package_constraints.txt
+		--constraints $(HOME_ASSISTANT)/lib/python$(PYTHON_VERSION)/site-packages/homeassistant/package_constraints.txt
 	@touch $@
 
 # Test the bridge and the power driver against a real Home Assistant (needs micromamba).

@@ -1,6 +1,7 @@
 #!/bin/sh
-# Build a base image from Debian packages, for use without a registry. It has the layout of python:3.11-slim: pip and
+# Build a base image from Debian packages, for use without a registry. It has the layout of python:3.14-slim: pip and
 # setuptools in /usr/local, no bytecode and no manuals. /usr is merged from the start, which avoids installing Perl.
+# Forky is the first release of Debian with Python 3.14.
 #
 # Usage: debian_base.sh NAME [PLATFORM,...]    as root; leaves the image or manifest list NAME in Buildah's store
 set -eu
@@ -31,11 +32,11 @@ build() (
     --dpkgopt='path-exclude=/usr/share/man/*' --dpkgopt='path-exclude=/usr/share/info/*' \
     --dpkgopt='path-exclude=/usr/share/locale/*' \
     --customize-hook='chroot "$1" find /usr/share/python-wheels -name "*.whl" \
-      -exec python3 -m zipfile --extract {} /usr/local/lib/python3.11/dist-packages ";"' \
+      -exec python3 -m zipfile --extract {} /usr/local/lib/python3.14/dist-packages ";"' \
     --customize-hook='chroot "$1" dpkg --purge python3-pip-whl python3-setuptools-whl' \
     --customize-hook='find "$1/usr" -name __pycache__ -prune -exec rm -r {} +' \
     --customize-hook='rm "$1/etc/resolv.conf" "$1/etc/hostname" "$1/etc/apt/sources.list"' \
-    bookworm "$(buildah mount "$container")"
+    forky "$(buildah mount "$container")"
   buildah config --arch="$2" "$container"
   buildah commit --quiet "$container" "$1"
 )

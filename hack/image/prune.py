@@ -27,7 +27,7 @@ UNUSED_FILES = (
     "**/*.pyi",
 )
 INSTALLERS = {"pip", "setuptools", "wheel"}
-UNUSED_STDLIB = ("ensurepip", "idlelib", "lib2to3", "pydoc_data", "test", "tkinter", "turtledemo")
+UNUSED_STDLIB = ("ensurepip", "idlelib", "pydoc_data", "test", "tkinter", "turtledemo")
 """`ensurepip` bundles copies of pip and setuptools. Not every base image contains all of these packages."""
 SELDOM_LOADED = re.compile(r"/(pygments/lexers/(?!__init__|_mapping)|pydantic/v1/)")
 """Files that are kept but not compiled, because they are rarely imported."""

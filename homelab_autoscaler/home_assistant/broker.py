@@ -67,7 +67,7 @@ class Broker:
                 )
             return None
         try:
-            return context_for_pem(ca) if ca else ssl.create_default_context()
+            return context_for_pem(ca)
         except ssl.SSLError, TypeError:
             raise BrokerError(f"ca.crt is not a PEM certificate. Correct it in {_CREDENTIALS}") from None
 

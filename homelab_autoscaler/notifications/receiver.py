@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 from urllib.parse import SplitResult, unquote_to_bytes, urlsplit
 
 from homelab_autoscaler.notifications.notification import render_request
+from homelab_autoscaler.power.transport.tls import context_for_pem
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -66,8 +67,9 @@ class NotificationReceiver:
             headers["Authorization"] = f"Basic {base64.b64encode(unquote_to_bytes(credentials)).decode()}"
         # Unlike `urlopen`, this opener does not follow redirects and does not raise for an error status.
         opener = urllib.request.OpenerDirector()
-        for handler in (urllib.request.ProxyHandler, urllib.request.HTTPHandler, urllib.request.HTTPSHandler):
-            opener.add_handler(handler())
+        opener.add_handler(urllib.request.ProxyHandler())
+        opener.add_handler(urllib.request.HTTPHandler())
+        opener.add_handler(urllib.request.HTTPSHandler(context=context_for_pem(None)))
         request = urllib.request.Request(url._replace(netloc=host).geturl(), body, headers)  # noqa: S310 - only http(s)
         try:
             with opener.open(request, timeout=_TIMEOUT) as response:

@@ -25,7 +25,7 @@ PLATFORM = os.environ.get("PLATFORM") or {"x86_64": "linux/amd64", "aarch64": "l
 SCANNER = """case $1 in dir:*) ls "${1#dir:}" ;; *) echo image ;; esac >>build/scanned
 ! tail -1 build/scanned | grep -qx "$FINDING_IN"
 """
-SMALL_DOCKERFILE = """ARG BASE=python:3.11-slim
+SMALL_DOCKERFILE = """ARG BASE=python:3.14-slim
 FROM ${BASE} AS platform-check
 FROM scratch
 COPY sbom.json /venv/sbom.cdx.json

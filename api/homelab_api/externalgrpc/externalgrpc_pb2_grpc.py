@@ -5,7 +5,7 @@ import warnings
 
 from homelab_api.externalgrpc import externalgrpc_pb2 as homelab__api_dot_externalgrpc_dot_externalgrpc__pb2
 
-GRPC_GENERATED_VERSION = '1.85.1'
+GRPC_GENERATED_VERSION = '1.86.1'
 GRPC_VERSION = grpc.__version__
 _version_not_supported = False
 

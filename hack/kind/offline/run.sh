@@ -81,8 +81,6 @@ if [ "${1:-}" = --vm ]; then
   shift
   [ "$(uname -m)" = x86_64 ] || fail "the guest needs an x86-64 computer, but this one is $(uname -m): use \`make e2e\`"
 fi
-"$python" -c 'import sys; sys.exit(sys.version_info[:2] != (3, 11))' ||
-  fail "this command needs Python 3.11 in .venv: delete .venv and run make again with PYTHON=python3.11"
 mkdir -p "$OFFLINE_CACHE"
 exec 9>"$OFFLINE_CACHE/lock"
 flock --nonblock 9 || fail "another run is using $OFFLINE_CACHE: wait for it, or set OFFLINE_CACHE to another directory"

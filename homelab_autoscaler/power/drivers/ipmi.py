@@ -7,7 +7,6 @@ second. See the IPMI 2.0 specification, sections 13 (sessions) and 28 (chassis).
 import math
 import select
 import socket
-import struct
 import time
 from contextlib import ExitStack, suppress
 from typing import Any, Final, cast
@@ -131,11 +130,6 @@ class IpmiDriver(Driver):
                 failure = self._log_in()
             except (PyghmiException, OSError) as error:
                 failure = str(error)
-            except TypeError, IndexError, struct.error:
-                # pyghmi raises TypeError before it starts an IPMI 1.5 login, and the others for a short packet.
-                raise CredentialsError(
-                    f"the BMC at {self._settings.address} offers no valid IPMI 2.0 login. Enable RMCP+ in the BMC"
-                ) from None
             if failure:
                 self.context.transcript.received("login failed:", failure)
                 raise self._session_error(failure)
@@ -191,7 +185,9 @@ class IpmiDriver(Driver):
             fix = self.context.login_fix("the user's role")
             return CredentialsError(f"{bmc} rejected the login ({detail}). {fix}")
         if detail == "timeout" and self._reply_time:
-            return BusyError(f"{bmc} responds, but the login timed out. Check for packet loss, or restart the BMC")
+            return BusyError(
+                f"{bmc} responds, but the login timed out. Check for packet loss, enable IPMI 2.0, or restart the BMC"
+            )
         return ConnectError(
             f"{bmc} does not respond on UDP port {self._settings.port} ({detail}). Check address, and that IPMI over "
             "LAN is enabled"

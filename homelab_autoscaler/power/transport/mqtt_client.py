@@ -27,7 +27,7 @@ from homelab_autoscaler.power.driver import (
     UnconfirmedError,
 )
 from homelab_autoscaler.power.replies import decode_body, describe_error
-from homelab_autoscaler.power.transport.tls import context_for_ca, describe_tls, tls_error
+from homelab_autoscaler.power.transport.tls import context_for_ca, context_for_pem, describe_tls, tls_error
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -109,7 +109,7 @@ class BrokerClient:
         self._tls = None
         if uses_tls:
             ca_secret = settings.ca_secret_name
-            self._tls = context_for_ca(context, ca_secret) if ca_secret else ssl.create_default_context()
+            self._tls = context_for_ca(context, ca_secret) if ca_secret else context_for_pem(None)
         self._client = self._new_client()
         self._updated = Condition()
         self._connect_result: ReasonCode | None = None

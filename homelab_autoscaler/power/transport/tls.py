@@ -33,8 +33,8 @@ def context_for_ca(context: DriverContext, secret_name: str) -> ssl.SSLContext:
     return context.parse_secret(secret_name, "ca.crt", context_for_pem, "a PEM certificate")
 
 
-def context_for_pem(ca_pem: str) -> ssl.SSLContext:
-    """Return a TLS context that trusts only the given CA. The text must not be empty, which selects the system CAs."""
+def context_for_pem(ca_pem: str | None) -> ssl.SSLContext:
+    """Return a TLS context that trusts only the given CA, or the system CAs if the text is None or empty."""
     tls = ssl.create_default_context(cadata=ca_pem)
     # Self-made CAs often lack the extensions that Python requires by default.
     tls.verify_flags &= ~ssl.VERIFY_X509_STRICT

@@ -6,12 +6,15 @@ only when needed, because importing it is slow.
 
 import copy
 import os
+import ssl
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 import urllib3
+from urllib3.connection import HTTPSConnection
+from urllib3.util import create_urllib3_context
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -226,6 +229,15 @@ def _context_namespace(content: object, context: str | None) -> str | None:
     return None
 
 
+class _ClusterConnection(HTTPSConnection):
+    """Accepts the same cluster CAs as kubectl. By default, Python rejects a CA without the key usage extension."""
+
+    def connect(self) -> None:
+        self.ssl_context = create_urllib3_context()
+        self.ssl_context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        super().connect()
+
+
 def _from_kubernetes_configuration(configuration: Any, namespace: str | None, source: str) -> ClientConfig:
     def make_pool(size: int, *, anonymous: bool = False) -> HTTPConnectionPool:
         from kubernetes.client.rest import RESTClientObject  # noqa: PLC0415 - slow to import
@@ -236,8 +248,10 @@ def _from_kubernetes_configuration(configuration: Any, namespace: str | None, so
         options.socket_options = tcp_keepalive_socket_options()
         if anonymous:  # The API server prefers a client certificate to a token.
             options.cert_file = options.key_file = None
-        manager = RESTClientObject(options).pool_manager
-        return manager.connection_from_url(configuration.host)
+        pool: HTTPConnectionPool = RESTClientObject(options).pool_manager.connection_from_url(configuration.host)
+        if isinstance(pool, urllib3.HTTPSConnectionPool) and options.verify_ssl and options.ssl_ca_cert:
+            pool.ConnectionCls = _ClusterConnection
+        return pool
 
     def authorization() -> str | None:
         header = configuration.get_api_key_with_prefix("BearerToken", alias="authorization")

@@ -9,7 +9,6 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 from types import SimpleNamespace
-from unittest.mock import Mock
 
 import pytest
 from aiohttp import web
@@ -309,8 +308,9 @@ def test_session_of_a_code_lasts_as_long_as_requested(cluster, site, monkeypatch
     browser, login = CookieClient(site.port), web_login(cluster.kubeconfig, f"days-{days}", *flags)
     assert "Warning" not in login.text
     browser.redeem(login.code)
-    for library in ("aiohttp_session", "cryptography.fernet"):  # Each also checks the cookie's age.
-        monkeypatch.setattr(f"{library}.time", Mock(wraps=time, time=lambda: site.clock.now().timestamp()))
+    monkeypatch.setattr(
+        time, "time", lambda: site.clock.now().timestamp()
+    )  # Libraries also check the cookie's age.
     site.clock.passed += days * 86400 - 600
     assert browser.page().status == 200
     site.clock.passed += 600

@@ -22,7 +22,7 @@ from devices.ssh import SshMachine
 from devices.talos import TalosMachine
 from runtime_helpers import eventually
 
-from homelab_autoscaler.power.driver import ConnectError, CredentialsError, PowerError, UnconfirmedError
+from homelab_autoscaler.power.driver import BusyError, ConnectError, CredentialsError, PowerError, UnconfirmedError
 from homelab_autoscaler.power.drivers import driver_class, talos
 from homelab_autoscaler.power.replies import MAX_REPLY_BYTES
 from homelab_autoscaler.power.request import (
@@ -96,10 +96,11 @@ LARGE_RESPONSES = {
 def test_large_http_response_is_dropped_before_it_fills_memory(open_driver, response):
     with sending(*LARGE_RESPONSES[response]) as port:
         driver = open_driver("proxmox", {"address": f"http://127.0.0.1:{port}", **VM})
-        # Newer versions of Python reject an endless series of "100 Continue" themselves.
-        with allocating_less_than(4 * MIB), pytest.raises(ConnectError, match=r"too large|ProtocolError"):
+        # Python rejects an endless series of "100 Continue" before it reaches the limit.
+        cause = "ProtocolError" if response == "100 Continue" else "too large"
+        with allocating_less_than(4 * MIB), pytest.raises(ConnectError, match=cause):
             driver.read()
-        with pytest.raises(UnconfirmedError, match="too large"):
+        with pytest.raises(UnconfirmedError, match=cause):
             driver.power_on()
 
 
@@ -222,9 +223,10 @@ def test_link_from_a_device_never_leads_to_another_host(open_driver, link, field
     assert other.logins == []
 
 
-def test_ipmi_does_not_fall_back_to_version_1_5(open_driver):
+def test_ipmi_does_not_fall_back_to_version_1_5(open_driver, limit_requests):
+    limit_requests(1)
     requests = []
-    with ipmi_bmc(requests, has_version_2=False) as port, pytest.raises(CredentialsError, match=r"IPMI 2\.0"):
+    with ipmi_bmc(requests, has_version_2=False) as port, pytest.raises(BusyError, match=r"IPMI 2\.0"):
         open_driver("ipmi", {"address": "127.0.0.1", "port": port}).read()
     assert requests == []
 

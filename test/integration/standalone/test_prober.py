@@ -102,7 +102,7 @@ def test_https_sends_name_and_path_and_ignores_certificate_and_proxy(listen, dns
     ("scheme", "start", "repeated", "cause"),
     [
         ("HTTP", b"HTTP/1.1 200 OK\r\n\r\n", b"a" * 999, ""),
-        ("HTTP", b"", b"HTTP/1.1 100 Continue\r\n\r\n" * 999, "the reply is too large"),
+        ("HTTP", b"", b"HTTP/1.1 100 Continue\r\n\r\n" * 999, "no HTTP response. Check the port and the scheme"),
         pytest.param("HTTP", b"", b"H", "timed out", marks=pytest.mark.slow),
         pytest.param("HTTPS", b"\x16\x03\x03\x3f\xff", b"a", "timed out", marks=pytest.mark.slow),
     ],
