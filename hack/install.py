@@ -127,6 +127,7 @@ def connection_error(url: str) -> str:
     try:
         urllib.request.urlopen(url, timeout=10, context=context).close()  # noqa: S310 - HTTP or HTTPS
     except urllib.error.HTTPError as error:
+        error.close()
         return str(error) if error.code >= 500 else ""
     except (OSError, http.client.HTTPException) as error:
         return str(getattr(error, "reason", error))

@@ -36,7 +36,8 @@ def send_command(base: str, machine: str, command: str, sender: str) -> str:
             return result
     except urllib.error.HTTPError as error:
         try:
-            text = json.load(error)["error"]
+            with error:
+                text = json.load(error)["error"]
         except ValueError, KeyError:
             text = f"HTTP {error.code}"
         raise RuntimeError(text) from None

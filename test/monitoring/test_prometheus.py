@@ -10,10 +10,10 @@ import subprocess
 import sys
 import time
 import urllib.parse
-import urllib.request
 from dataclasses import dataclass
 
 import pytest
+import requests
 import yaml
 from devices.process import ServerProcess, tcp_ready
 from monitoring_config import ALERTS, OPTIONAL_METRICS, ROOT, RULE_FILE, panel_queries, variable_selectors
@@ -34,8 +34,9 @@ UNKNOWN_GROUP_ALERT = 'ALERTS{alertname="HomelabAutoscalerUnknownGroup",slot="ra
 
 
 def fetch(port, path):
-    with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=60) as response:
-        return response.read().decode()
+    response = requests.get(f"http://127.0.0.1:{port}{path}", timeout=60)
+    response.raise_for_status()
+    return response.text
 
 
 @dataclass(frozen=True)

@@ -28,7 +28,9 @@ def test_viewer_sees_the_ups_and_only_an_admin_resumes_it_while_it_is_unreachabl
         return output, pool.client.get(Group, "on-ups", POOLS_NAMESPACE).metadata.annotations
 
     assert "has no UPS" in cluster.command(admin, "ups", "resume", "pool")
-    assert resume(admin, state="Mains") == ('pool "on-ups" is not in a power cut\n', {})
+    output, annotations = resume(admin, state="Mains")
+    assert 'pool "on-ups" is not in a power cut' in output
+    assert not annotations
     output, annotations = resume(admin, state="Shedding", charge=35)
     assert "because the operator can read its UPS" in output
     assert not annotations

@@ -37,8 +37,6 @@ _CONNECT_TIMEOUT: Final = 5.0
 _COMMAND_TIMEOUT: Final = 60.0
 """Seconds to wait for an exit status from the machine itself, which may power off without closing the connection."""
 _HOST_KEY_TIMEOUT: Final = 15.0
-_OTHER_HOST_KEY_TYPES: Final = "ssh-ed25519,ecdsa-sha2-nistp???,rsa-sha2-???"
-"""Offered after the type of `hostKey`. Without a common type, OpenSSH closes the connection and gives no reason."""
 _INTERRUPTED_CODES: Final = frozenset({None, 129, 137, 143, 255})
 """The ends of a command that its own shutdown can cause: no exit code, SIGHUP, SIGKILL, SIGTERM or a lost session."""
 _INTERRUPTED_TEXT: Final = re.compile("D-Bus connection terminated|Failed to wait for response: Connection reset")
@@ -384,13 +382,11 @@ async def connect(
     address: tuple[str, int], user: str, key: asyncssh.SSHKey, host_key: asyncssh.SSHKey, **options: Any
 ) -> asyncssh.SSHClientConnection:
     """Log in with only this key, if the server has `host_key`. `options` and errors are those of `asyncssh.connect`."""
-    host_key_type = host_key.get_algorithm().replace("ssh-rsa", "rsa-sha2-???,ssh-rsa")
     return await asyncssh.connect(
         *address,
         username=user,
         client_keys=[key],
         known_hosts=([host_key], [], []),  # Trusted keys, trusted CAs and revoked keys.
-        server_host_key_algs=f"{host_key_type},{_OTHER_HOST_KEY_TYPES}",
         config=None,
         agent_path=None,
         compression_algs=None,  # asyncssh would decompress a packet without a size limit.

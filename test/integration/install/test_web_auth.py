@@ -308,9 +308,7 @@ def test_session_of_a_code_lasts_as_long_as_requested(cluster, site, monkeypatch
     browser, login = CookieClient(site.port), web_login(cluster.kubeconfig, f"days-{days}", *flags)
     assert "Warning" not in login.text
     browser.redeem(login.code)
-    monkeypatch.setattr(
-        time, "time", lambda: site.clock.now().timestamp()
-    )  # Libraries also check the cookie's age.
+    monkeypatch.setattr(time, "time", lambda: site.clock.now().timestamp())  # Libraries also check the cookie's age.
     site.clock.passed += days * 86400 - 600
     assert browser.page().status == 200
     site.clock.passed += 600

@@ -185,11 +185,11 @@ def test_machine_that_rejects_logins_after_the_command_keeps_its_power(runner, t
 
 
 @pytest.mark.partners
-def test_host_key_of_a_type_that_the_server_lacks_is_reported_as_a_mismatch(runner, tmp_path):
+def test_host_key_of_a_type_that_the_server_lacks_is_reported(runner, tmp_path):
     key = asyncssh.generate_private_key("ecdsa-sha2-nistp256").export_public_key().decode().strip()
     with OpenSshMachine(tmp_path) as host:
         assert runner.switch(host, PowerAction.OFF, hostKey=key) is ExitCode.CREDENTIALS, runner.messages
-    assert "does not match hostKey" in runner.messages[-1]
+    assert "no host key of the type in hostKey" in runner.messages[-1]
     assert host.commands() == []
 
 
