@@ -379,11 +379,11 @@ image-archive:
 buildah: $(TEST_ENV)
 	@command -v buildah >/dev/null || $(call apt,buildah runc)
 
-# Build BASE=localhost/homelab-autoscaler-base from Debian packages, for this computer and PLATFORM (needs root).
+# Build BASE=localhost/homelab-autoscaler-base from packages, for this computer and PLATFORM (needs root and micromamba).
 .PHONY: image-base
 image-base: buildah
 	@dpkg -s arch-test mmdebstrap >/dev/null 2>&1 || $(call apt,arch-test mmdebstrap)
-	@$(AS_ROOT) hack/image/debian_base.sh localhost/homelab-autoscaler-base '$(PLATFORM)'
+	@$(AS_ROOT) env PATH="$$PATH" hack/image/debian_base.sh localhost/homelab-autoscaler-base '$(PLATFORM)'
 
 .PHONY: containerd
 containerd: $(TEST_ENV)

@@ -1,7 +1,6 @@
 #!/bin/sh
-# Build a base image from Debian packages, for use without a registry. It has the layout of python:3.14-slim: pip and
-# setuptools in /usr/local, no bytecode and no manuals. /usr is merged from the start, which avoids installing Perl.
-# Forky is the first release of Debian with Python 3.14.
+# Build a base image for use without a registry. Like python:3.14-slim, it is Debian with Python and pip in /usr/local,
+# and has no bytecode and no manuals. Python is from conda-forge, because Debian's is too old.
 #
 # Usage: debian_base.sh NAME [PLATFORM,...]    as root; leaves the image or manifest list NAME in Buildah's store
 set -eu
@@ -24,19 +23,22 @@ done
 
 build() (
   container=$(buildah from scratch)
-  trap 'buildah rm "$container" >/dev/null' EXIT
+  python=$(mktemp -d)
+  trap 'buildah rm "$container" >/dev/null; rm -rf "$python"' EXIT
+  root=$(buildah mount "$container")
+  # Merging /usr from the start avoids installing Perl.
   # shellcheck disable=SC2016 # $1 of a hook is the new root
-  mmdebstrap --quiet --variant=apt --include=python3,python3-pip-whl,python3-setuptools-whl,ca-certificates,netbase,tzdata \
+  mmdebstrap --quiet --variant=apt --include=ca-certificates,netbase,tzdata \
     --architectures="$2" --hook-dir=/usr/share/mmdebstrap/hooks/merged-usr \
     --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-include=/usr/share/doc/*/copyright' \
     --dpkgopt='path-exclude=/usr/share/man/*' --dpkgopt='path-exclude=/usr/share/info/*' \
     --dpkgopt='path-exclude=/usr/share/locale/*' \
-    --customize-hook='chroot "$1" find /usr/share/python-wheels -name "*.whl" \
-      -exec python3 -m zipfile --extract {} /usr/local/lib/python3.14/dist-packages ";"' \
-    --customize-hook='chroot "$1" dpkg --purge python3-pip-whl python3-setuptools-whl' \
-    --customize-hook='find "$1/usr" -name __pycache__ -prune -exec rm -r {} +' \
     --customize-hook='rm "$1/etc/resolv.conf" "$1/etc/hostname" "$1/etc/apt/sources.list"' \
-    forky "$(buildah mount "$container")"
+    bookworm "$root"
+  micromamba create -q -y -c conda-forge -p "$python/env" --relocate-prefix=/usr/local --always-copy --no-pyc \
+    --platform="linux-$(echo "$2" | sed 's/amd64/64/; s/arm64/aarch64/')" "python=$(cat .python-version)" python-gil pip
+  cp -a "$python/env/bin" "$python/env/lib" "$python/env/ssl" "$root/usr/local/"
+  find "$root/usr/local" -name __pycache__ -prune -exec rm -r {} +
   buildah config --arch="$2" "$container"
   buildah commit --quiet "$container" "$1"
 )

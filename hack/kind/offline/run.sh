@@ -95,7 +95,7 @@ install_tools
 # The builds need the host's network to download packages. The cluster does not.
 node_image=localhost/homelab-e2e-node:$(cat "$OFFLINE_CACHE/conda/pins" "$here"/{build.sh,node/*} | sha256sum | cut -c-12)
 autoscaler_image=localhost/simulated-autoscaler:e2e
-BASE=localhost/homelab-e2e-base:$(sha256sum hack/image/debian_base.sh | cut -c-12)
+BASE=localhost/homelab-e2e-base:$(cat hack/image/debian_base.sh .python-version | sha256sum | cut -c-12)
 export BASE
 guest=$OFFLINE_CACHE/guest-$(cat - "$here/../vm/build.sh" <<<"$node_image" | sha256sum | cut -c-12)
 [ -z "$vm" ] || set -- --guest="$guest" "$@"
