@@ -128,7 +128,7 @@ def test_no_installer_or_large_unused_package_is_installed(program):
     top_level_packages = {name.partition("/")[0] for name in files}
     assert not top_level_packages & {"pip", "setuptools", "pkg_resources", "wheel", "aiohttp_retry", "kube_sandbox"}
     assert sum(size for name, size in files.items() if name.startswith("kubernetes/")) < 3e6
-    assert sum(files.values()) < 115e6  # 104 MB with grpcio (19 MB) and aiohttp (8 MB).
+    assert sum(files.values()) < 125e6  # 116 MB with grpcio (19 MB) and cryptography (16 MB).
 
 
 def test_library_bytecode_has_no_timestamp(program):
