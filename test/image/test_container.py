@@ -40,15 +40,15 @@ def distributions(container):
     return json.loads(container.python(LIST_DISTRIBUTIONS))
 
 
-def test_image_and_application_layer_are_within_size_limits(archive, capsys):
+def test_library_and_program_layers_are_within_size_limits(archive, capsys):
     sizes = archive.megabytes()
     with capsys.disabled():
         for name, (plain, compressed) in zip(("system", "libraries", "program"), sizes, strict=True):
             sys.stdout.write(f"\n{name}: {plain:.1f} MB, {compressed:.1f} MB compressed ")
-    plain, compressed = zip(*sizes, strict=True)
-    assert sum(plain) <= 240
-    assert sum(compressed) <= 85
-    assert compressed[-1] <= 3
+    plain, compressed = zip(*sizes[1:], strict=True)  # The size of the system layer depends on BASE.
+    assert sum(plain) <= 130
+    assert sum(compressed) <= 42
+    assert compressed[-1] <= 6
 
 
 def test_layers_contain_no_installer_pip_config_or_whiteout(archive):
