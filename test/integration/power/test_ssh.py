@@ -185,6 +185,16 @@ def test_machine_that_rejects_logins_after_the_command_keeps_its_power(runner, t
 
 
 @pytest.mark.partners
+@pytest.mark.parametrize("key_type", ["rsa", "ecdsa"])
+def test_any_host_key_of_the_server_can_be_pinned(runner, tmp_path, key_type):
+    host = OpenSshMachine(tmp_path)
+    key = host.add_host_key(key_type)
+    with host:
+        runner.switch(host, PowerAction.OFF, hostKey=key)
+    assert host.commands() == ["off"], runner.messages
+
+
+@pytest.mark.partners
 def test_host_key_of_a_type_that_the_server_lacks_is_reported(runner, tmp_path):
     key = asyncssh.generate_private_key("ecdsa-sha2-nistp256").export_public_key().decode().strip()
     with OpenSshMachine(tmp_path) as host:

@@ -64,6 +64,13 @@ class OpenSshMachine(Device):
         self.secrets, self.wrong_secrets = {"ssh-privatekey": keys["user"]}, {"ssh-privatekey": keys["stranger"]}
         self.port = free_port()
         self._server = self._dead_port = None
+        self._host_keys = ["host"]
+
+    def add_host_key(self, key_type):
+        """Before the server starts, give it another host key, and return the public key."""
+        subprocess.run(["ssh-keygen", "-q", "-t", key_type, "-N", "", "-f", self.folder / key_type], check=True)
+        self._host_keys.append(key_type)
+        return self.settings(key_type)["hostKey"]
 
     def settings(self, key="host"):
         public = (self.folder / f"{key}.pub").read_text().strip()
@@ -76,9 +83,10 @@ class OpenSshMachine(Device):
         self.folder.chmod(0o777)
         options = 'restrict,command="/mnt/off.sh"' if self._forced_by == "authorized_keys" else "restrict"
         allowed.write_text(f"{options} {(self.folder / 'user.pub').read_text()}")
+        host_keys = "".join(f"HostKey {self.folder / name}\n" for name in self._host_keys)
         conf.write_text(
             f"Port {self.port}\nListenAddress 127.0.0.1\n"
-            f"HostKey {self.folder / 'host'}\nPidFile {self.folder / 'pid'}\n"
+            f"{host_keys}PidFile {self.folder / 'pid'}\n"
             "AuthorizedKeysFile /mnt/allowed\nStrictModes no\nUsePAM no\nPasswordAuthentication no\n"
             + ("ForceCommand /mnt/off.sh\n" if self._forced_by == "sshd_config" else "")
         )
