@@ -1,32 +1,25 @@
-"""Tests TLS with a CA that has no key usage extension, such as one from `openssl req -x509`."""
+"""Tests how the client verifies an API server whose CA is self-made."""
 
 import base64
-import ssl
+from types import SimpleNamespace
 
 import pytest
 import urllib3
-from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
-from devices.talos import issue
 from http_helpers import notification_receiver
+from private_ca import private_ca
 
 from homelab_autoscaler.runtime import ClientConfig
-
-CA, OTHER_CA = issue("home"), issue("other")
 
 
 @pytest.fixture
 def server(tmp_path):
-    certificate, key = issue("server", CA)
-    private = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
-    (tmp_path / "server.pem").write_bytes(certificate.public_bytes(Encoding.PEM) + private)
-    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    tls.load_cert_chain(tmp_path / "server.pem")
+    ca, tls = private_ca(tmp_path)
     with notification_receiver(tls) as receiver:
-        yield receiver
+        yield SimpleNamespace(url=receiver.url, ca=ca)
 
 
-def post(url, authority):
-    ca_data = base64.b64encode(authority[0].public_bytes(Encoding.PEM)).decode()
+def post(url, ca):
+    ca_data = base64.b64encode(ca).decode()
     kubeconfig = {
         "current-context": "home",
         "clusters": [{"name": "home", "cluster": {"server": url, "certificate-authority-data": ca_data}}],
@@ -38,14 +31,14 @@ def post(url, authority):
 
 
 def test_client_accepts_the_ca_of_its_kubeconfig(server):
-    assert post(server.url, CA) == 200
+    assert post(server.url, server.ca) == 200
 
 
-def test_client_rejects_another_ca(server):
+def test_client_rejects_another_ca(server, tmp_path):
     with pytest.raises(urllib3.exceptions.SSLError, match="CERTIFICATE_VERIFY_FAILED"):
-        post(server.url, OTHER_CA)
+        post(server.url, private_ca(tmp_path)[0])
 
 
 def test_client_rejects_another_host_name(server):
     with pytest.raises(urllib3.exceptions.SSLError, match="Hostname mismatch"):
-        post(server.url.replace("127.0.0.1", "localhost"), CA)
+        post(server.url.replace("127.0.0.1", "localhost"), server.ca)

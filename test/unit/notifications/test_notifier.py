@@ -2,12 +2,11 @@
 
 import json
 import re
-import ssl
-from datetime import UTC, datetime, timedelta
 
 import pytest
 from doc_snippets import DOCS, code_blocks
 from http_helpers import notification_receiver, run_in_thread
+from private_ca import private_ca
 from runtime_helpers import FakeClock
 from structlog.testing import CapturingLogger
 
@@ -17,7 +16,6 @@ from homelab_autoscaler.notifications.notification import DEDUPE_SECONDS_BY_REAS
 from homelab_autoscaler.notifications.notifier import RETRY_DELAYS, Notifier
 from homelab_autoscaler.notifications.receiver import DeliveryError, NotificationReceiver
 from homelab_autoscaler.runtime import EventRecorder
-from homelab_autoscaler.runtime.certs.pki import create_ca, issue_server_certificate
 
 
 class InstantClock(FakeClock):
@@ -155,13 +153,8 @@ def test_invalid_url_is_rejected_without_being_echoed(url):
 
 
 def test_https_receiver_gets_nothing_until_its_certificate_is_trusted(tmp_path, monkeypatch):
-    now, lifetime = datetime.now(UTC), timedelta(days=1)
-    ca = create_ca("test", now, lifetime)
-    pair = issue_server_certificate(ca, ["127.0.0.1"], now, lifetime)
-    (tmp_path / "ca.crt").write_bytes(ca.certificate)
-    (tmp_path / "pair.pem").write_bytes(pair.certificate + pair.key)
-    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    tls.load_cert_chain(tmp_path / "pair.pem")
+    ca, tls = private_ca(tmp_path)
+    (tmp_path / "ca.crt").write_bytes(ca)
     with notification_receiver(tls) as receiver:
         sender = NotifierHarness(receiver.url)
         with run_in_thread(sender.run):
