@@ -4,10 +4,6 @@ kind: Group
 metadata:
   name: rack
 spec:
-  # Keep machines on if they are already running when you add them. Without this setting, the operator powers them off,
-  # because they have no claim. They are still powered off later, when they are idle.
-  adoptRunningMachines: true
-
   # Keep a machine on for this long if you power it on manually. Without this setting, it is powered off again at once.
   manualPowerOn:
     keepFor: 2h

@@ -6,7 +6,6 @@ metadata:
   name: backup
   namespace: homelab-pools
 spec:
-  adoptRunningMachines: true  # do not power off a running machine when it is added
   manualPowerOn: {keepFor: 2h}  # after you press the power button
   wakeOnDemand:
     idleTimeout: 5m  # starts when the backup has finished

@@ -5,7 +5,6 @@ metadata:
   name: ci
   namespace: homelab-pools
 spec:
-  adoptRunningMachines: true  # do not power off a running machine when it is added
   manualPowerOn: {keepFor: 2h}  # after you press the power button
   wakeOnDemand:
     idleTimeout: 10m

@@ -5,7 +5,6 @@ metadata:
   name: desktops
   namespace: homelab-pools
 spec:
-  adoptRunningMachines: true  # do not power off a running machine when it is added
   wakeOnDemand:
     idleTimeout: 10m
   nodeTaints:

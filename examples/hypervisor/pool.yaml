@@ -5,7 +5,6 @@ metadata:
   name: hypervisors
   namespace: homelab-pools
 spec:
-  adoptRunningMachines: true  # do not power off a running machine when it is added
   wakeOnDemand: {}
 ---
 apiVersion: infra.homecluster.dev/v2alpha1
@@ -41,7 +40,6 @@ metadata:
   name: vms
   namespace: homelab-pools
 spec:
-  adoptRunningMachines: true  # do not power off a running machine when it is added
   wakeOnDemand:
     idleTimeout: 10m
 ---

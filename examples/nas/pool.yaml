@@ -5,7 +5,6 @@ metadata:
   name: storage
   namespace: homelab-pools
 spec:
-  adoptRunningMachines: true  # do not power off a running machine when it is added
   wakeOnDemand:
     idleTimeout: 10m  # starts when the last pod that mounts a share has finished
 ---

@@ -5,7 +5,6 @@ metadata:
   name: compute
   namespace: homelab-pools
 spec:
-  adoptRunningMachines: true  # do not power off a running machine when it is added
   manualPowerOn: {keepFor: 2h}  # after you press the power button
   ups:
     nut: {address: "192.0.2.50:3493", name: rack}
@@ -20,7 +19,6 @@ metadata:
   name: storage
   namespace: homelab-pools
 spec:
-  adoptRunningMachines: true  # do not power off a running machine when it is added
   manualPowerOn: {keepFor: 2h}  # after you press the power button
   nodeObjects: Keep  # some storage systems delete the volumes of a deleted node
   ups:

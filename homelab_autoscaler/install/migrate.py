@@ -132,9 +132,6 @@ def migrate_object(old: JsonObject, namespace: str = "") -> MigrationResult:
         spec = _migrate_group_spec(spec, metadata, notes)
     else:
         spec = _keep_known_fields(spec, GroupSpec, "spec", notes)
-    if kind == "Group":
-        spec["adoptRunningMachines"] = True
-        notes.append("spec.adoptRunningMachines was set, so that running machines stay on")
     if old.get("status"):
         notes.append("status was removed, because the operator writes a new one")
     return MigrationResult({"apiVersion": _VERSION, "kind": kind, "metadata": metadata, "spec": spec}, tuple(notes))

@@ -74,6 +74,7 @@ def group_manifest(name: str, namespace: str, nodes: Iterable[CoreNode], wake_fo
 
     It has neither a size nor a capacity. Both follow from the slots, so adding a slot needs no change to the Group.
     """
+    # The operator can be older than the CLI, and then has another default for the adoption.
     spec: JsonObject = {"adoptRunningMachines": True, "manualPowerOn": {"keepFor": "2h"}}
     if wake_for is not None:
         spec["wakeOnDemand"] = {"pods": wake_for.value, "idleTimeout": "10m"}

@@ -38,6 +38,7 @@ class ProviderCluster:
         self.admin = Client(load_config(str(kubeconfig)), SystemClock())
 
     def group(self, name="lab", slots=0, **spec):
+        spec = {"adoptRunningMachines": False, **spec}
         self.admin.create(Group.from_json({"metadata": {"name": name, "namespace": self.pool}, "spec": spec}))
         for number in range(slots):
             self.slot(f"{name}-{number}", name)

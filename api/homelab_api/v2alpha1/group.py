@@ -142,7 +142,7 @@ class GroupSpec(Spec):
     """How a node is drained before its machine is powered off."""
     energy: Tariff | None = None
     """Electricity price and time zone for the energy report."""
-    adopt_running_machines: bool = False
+    adopt_running_machines: bool = True
     """Keep a machine on if it is already running when its slot is created. If false, it is powered off."""
     manual_power_on: ManualPowerOn | None = None
     """What happens to a machine without an owner that is powered on manually, for example for maintenance."""

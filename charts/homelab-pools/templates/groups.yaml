@@ -8,6 +8,7 @@ metadata:
   name: {{ $group | quote }}
   {{- include "homelab-pools.metadata" $ | nindent 2 }}
 spec:
+  {{- /* The operator can be older than this chart, and then has another default for the adoption. */}}
   {{- $groupSpec := set (omit $spec "machines") "adoptRunningMachines" (dig "adoptRunningMachines" true $spec) }}
   {{- set $groupSpec "manualPowerOn" (dig "manualPowerOn" (dict "keepFor" "2h") $spec) | toYaml | nindent 2 }}
 {{- range $name, $machine := $spec.machines }}

@@ -758,6 +758,7 @@ spec:
                 description: Keep a machine on if it is already running when its slot is created. If false, it is
                   powered off.
                 type: boolean
+                default: true
               manualPowerOn:
                 description: What happens to a machine without an owner that is powered on manually, for example
                   for maintenance.

@@ -212,8 +212,8 @@ class Init:
             group = current if current and find_gitops_tool(current) else self._definitions.group(pool)
             if group is None or not group.spec.adopt_running_machines:
                 raise UsageError(
-                    f'pool "{pool}" would power the new machines off, because it has no Group with '
-                    "spec.adoptRunningMachines: true. Set that field, or choose another pool with --pool."
+                    f'pool "{pool}" would power the new machines off, because its Group is missing or has '
+                    "spec.adoptRunningMachines: false. Correct the Group, or choose another pool with --pool."
                 )
             size = sum(slot.group == pool and not slot.spec.probe for slot in self._slots.values())
             if group.spec.max_size is not None and group.spec.max_size < size:

@@ -73,10 +73,11 @@ def kept_on(inputs: GuardInput) -> Blocked | None:
 
 
 def adoptable(inputs: GuardInput) -> Blocked | None:
-    """A running machine whose slot was never used is adopted if its pool adopts machines."""
+    """A running machine is adopted before its slot's first claim or shutdown, if its pool adopts machines."""
     snapshot, slot = inputs.snapshot, inputs.snapshot.slot
     if (
         not _is_new_slot(snapshot)
+        or _was_power_off_due(snapshot)
         or snapshot.keep_off
         or protected_node(inputs)
         or inputs.operator.schedules.why_closed(snapshot)
@@ -318,6 +319,16 @@ def attempts_exhausted(inputs: GuardInput) -> Blocked | None:
 def _is_new_slot(snapshot: SlotSnapshot) -> bool:
     """Return whether the slot was never used and its Node does not belong to another slot's machine."""
     return snapshot.never_used and not snapshot.identity.wrong_machine_message
+
+
+def _was_power_off_due(snapshot: SlotSnapshot) -> bool:
+    """Return whether a shutdown without a claim has begun, or has waited for the activity check.
+
+    Records that are older than the slot come from a backup, and do not count.
+    """
+    progress, created_at = snapshot.shutdown_progress, snapshot.slot.metadata.creation_timestamp
+    times = (*progress.recent_shutdown_times, progress.ended_at, snapshot.activity.due_since)
+    return not progress.claim_uid and any(at and created_at and at >= created_at for at in times)
 
 
 def _has_begun(inputs: GuardInput) -> bool:

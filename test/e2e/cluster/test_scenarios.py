@@ -49,7 +49,7 @@ def test_running_machines_are_adopted_and_stay_on_until_auto(empty_pool, install
     installation.install()
     set_power_manually(*machines, on=True)
 
-    pool.create_group(adoptRunningMachines=True)
+    pool.create_group(adoptRunningMachines=None)
     for machine in machines:
         pool.define(machine)
 

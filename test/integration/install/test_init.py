@@ -518,7 +518,8 @@ def test_invalid_input_names_the_fix_and_leaves_nothing_behind(lab, flags, messa
 
 @pytest.mark.exhaustive
 def test_pool_that_would_power_new_machines_off_is_rejected(lab):
-    lab.cluster.client.create_json(Group, {"metadata": {"name": lab.pool}, "spec": {}}, POOLS_NAMESPACE)
+    group = {"metadata": {"name": lab.pool}, "spec": {"adoptRunningMachines": False}}
+    lab.cluster.client.create_json(Group, group, POOLS_NAMESPACE)
 
     assert "adoptRunningMachines" in lab.init(lab.machine("m"), *plug_flags("a"), "--apply", code=2).stderr
     assert lab.names(Node) == set()

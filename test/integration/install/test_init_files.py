@@ -213,7 +213,8 @@ def test_misspelled_field_in_the_file_of_the_machines_pool_is_rejected(lab, node
 @pytest.mark.exhaustive
 def test_new_machine_is_not_added_before_git_has_let_its_pool_adopt_it(lab):
     metadata = {"name": lab.pool, "labels": {"kustomize.toolkit.fluxcd.io/name": "pools"}}
-    lab.cluster.client.create_json(Group, {"metadata": metadata, "spec": {}}, POOLS_NAMESPACE)
+    group = {"metadata": metadata, "spec": {"adoptRunningMachines": False}}
+    lab.cluster.client.create_json(Group, group, POOLS_NAMESPACE)
     lab.file.write_text(yaml.safe_dump(group_manifest(lab.pool, POOLS_NAMESPACE, [])))
 
     assert "adoptRunningMachines" in lab.init(lab.machine("m"), *plug_flags(lab.pool), "--apply", code=2).stderr

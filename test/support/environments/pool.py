@@ -68,6 +68,7 @@ class E2EPool:
     def create_group(self, **overrides) -> None:
         spec = {
             "maxSize": 2,
+            "adoptRunningMachines": False,
             "template": {"capacity": self._capacity, "labels": {"kubernetes.io/os": "linux"}},
             "drain": {"timeout": "1h"},  # Long enough that no scenario reaches it.
             **overrides,

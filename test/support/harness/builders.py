@@ -60,6 +60,7 @@ class Builders:
 
     @staticmethod
     def group(name="pool", **spec):
+        spec = {"adoptRunningMachines": False, **spec}
         return Group.from_json({"metadata": {"name": name, "namespace": "lab", "uid": "uid-pool"}, "spec": spec})
 
     @staticmethod

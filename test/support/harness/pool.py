@@ -71,6 +71,8 @@ class PoolClient:
         self.client.close()
 
     def create_group(self, **spec) -> None:
+        """Create the Group. Unless `spec` sets it, the Group adopts no machines."""
+        spec = {"adoptRunningMachines": False, **spec}
         body = {"metadata": {"name": "pool", "namespace": self.namespace}, "spec": spec}
         self.client.create_json(Group, body, self.namespace)
 

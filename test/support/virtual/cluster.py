@@ -361,10 +361,11 @@ class VirtualCluster:
         return self.time.monotonic()
 
     def apply_group(self, name: str = "pool", **spec: Any) -> None:
-        """Create a Group, or patch its spec if it exists."""
+        """Patch a Group's spec, or create the Group. Unless `spec` sets it, a new Group adopts no machines."""
         with contextlib.suppress(NotFoundError):
             self.client.patch(Group, name, NAMESPACE, MergePatch({"spec": spec}))
             return
+        spec = {"adoptRunningMachines": False, **spec}
         self.client.create_json(Group, {"metadata": {"name": name, "namespace": NAMESPACE}, "spec": spec}, NAMESPACE)
 
     def slot_body(self, name: str, group: str = "pool", **spec: Any) -> JsonObject:

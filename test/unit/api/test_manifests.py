@@ -43,11 +43,9 @@ def test_sample_kustomization_contains_only_groups_and_slots():
     assert kinds == {"Group", "Node"}
 
 
-def test_sample_pool_adopts_running_machines_and_explains_why():
+def test_sample_pool_adopts_running_machines():
     (group,) = load_samples(Group)
     assert group.spec.adopt_running_machines
-    text = (CONFIG / "samples" / "group.yaml").read_text(encoding="utf-8")
-    assert "Without this setting, the operator powers them off" in text.partition("adoptRunningMachines")[0]
 
 
 def test_sample_slots_belong_to_sample_pool():

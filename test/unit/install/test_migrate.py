@@ -127,11 +127,9 @@ def test_group_keeps_scaling_options_and_adopts_running_machines():
         "scaleDownUtilizationThreshold": "0.5",
         "scaleDownUnneededTime": "10m",
         "zeroOrMaxNodeScaling": False,
-        "adoptRunningMachines": True,
     }
     text = notes_text(result)
     assert "spec.nodeSelector was removed" in text
-    assert "adoptRunningMachines was set" in text
     assert "scaling options were kept" in text
     assert "spec.name" not in text
 

@@ -37,7 +37,7 @@ def test_file_moves_to_the_pool_namespace_with_claims_last_and_no_secret_in_the_
     assert names_of(bodies) == ["spare", "pool", "m", "m-manual"]
     assert {body["metadata"]["namespace"] for body in bodies} == {namespace}
     assert bodies[0]["stringData"] == secret["stringData"]
-    assert bodies[1]["spec"] == homelab.group(adoptRunningMachines=True)["spec"]
+    assert bodies[1]["spec"] == homelab.group()["spec"]
     assert bodies[2]["spec"] == homelab.slot()["spec"]
     assert "hunter2" not in notes
     assert migrate(*bodies)[0] == bodies

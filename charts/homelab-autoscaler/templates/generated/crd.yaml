@@ -110,6 +110,7 @@ spec:
               description: 'Scaling options and node settings of the pool.'
               properties:
                 adoptRunningMachines:
+                  default: true
                   description: 'Keep a machine on if it is already running when its slot is created. If false, it is powered off.'
                   type: boolean
                 drain:

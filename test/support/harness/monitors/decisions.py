@@ -336,5 +336,5 @@ class NoReclaimWithoutPowerButton(GroundTruthMonitor):
         may_claim = not self.is_outside_window(entry.name, entry.at, state) and not is_shed(entry.name, state)
         if not (facts.button_pressed or facts.rebooted_while_idle or self.runs_reclaimed_boot(entry.name, state)):
             yield f"machine {entry.name} was reclaimed for its owner although a Job powered it on"
-        elif adopts and not facts.was_used and may_claim:
+        elif adopts and not (facts.was_used or facts.shutdown_sent) and may_claim:
             yield f"machine {entry.name} was reclaimed for its owner instead of being adopted"

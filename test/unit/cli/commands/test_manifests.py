@@ -76,9 +76,8 @@ def test_migrate_prints_manifests_to_stdout_and_notes_to_stderr(tmp_path):
     assert result.exit_code == 0, result.output
     _, group, node = yaml.safe_load_all(result.stdout)
     assert (node["kind"], node["apiVersion"]) == ("Node", "infra.homecluster.dev/v2alpha1")
-    assert (group["kind"], group["spec"]) == ("Group", {"maxSize": 3, "adoptRunningMachines": True})
+    assert (group["kind"], group["spec"]) == ("Group", {"maxSize": 3})
     assert "Node pc-1: spec.powerState was removed, although it requested the machine" in result.stderr
-    assert "Group rack: spec.adoptRunningMachines was set" in result.stderr
 
 
 @pytest.mark.parametrize(

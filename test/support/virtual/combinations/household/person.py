@@ -101,7 +101,7 @@ class Household(Homelab):
         self.note(f"variation of its pools: {variation}")
         pools = {body["metadata"]["name"]: body["spec"] | variation for body in bodies if body["kind"] == "Group"}
         for name, spec in pools.items():
-            self.cluster.apply_group(name, **spec)
+            self.cluster.apply_group(name, **{"adoptRunningMachines": True} | spec)
         for body in bodies:
             if body["kind"] == "Node":
                 self._add_computer(body, pools)
