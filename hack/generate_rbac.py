@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 import yaml
 
 from homelab_autoscaler.install.agent import agent_daemon_set, agent_namespace_and_service_account
-from homelab_autoscaler.install.permissions import HOME_ASSISTANT_ACCOUNT, WEB_ACCOUNT
+from homelab_autoscaler.install.permissions import HOME_ASSISTANT_ACCOUNT, HOME_ASSISTANT_OPT_IN_ROLES, WEB_ACCOUNT
 from homelab_autoscaler.install.policies import default_policies
 from homelab_autoscaler.install.policies.action_accounts import action_account_policy
 from homelab_autoscaler.install.policies.agent import agent_policies
@@ -29,6 +29,7 @@ from homelab_autoscaler.install.roles import (
     autoscaler_roles,
     cluster_api_roles,
     forward_auth_roles,
+    home_assistant_pool_role,
     home_assistant_roles,
     kubeconfig_roles,
     manager_roles,
@@ -68,9 +69,12 @@ def rendered() -> dict[Path, str]:
         CONFIG / "components" / "all-namespaces" / "role.yaml": all_namespaces_roles(InstallNamespaces()),
         CONFIG / "components" / "cluster-api" / "role.yaml": cluster_api_roles(InstallNamespaces()),
         CONFIG / "components" / "home-assistant" / "role.yaml": home_assistant_roles(InstallNamespaces()),
-        CONFIG / "components" / "home-assistant-all-namespaces" / "role.yaml": home_assistant_roles(
-            InstallNamespaces(), all_namespaces=True
-        ),
+        **{
+            CONFIG / "components" / f"home-assistant-{role}" / "role.yaml": home_assistant_pool_role(
+                role, InstallNamespaces()
+            )
+            for role in HOME_ASSISTANT_OPT_IN_ROLES
+        },
         CONFIG / "components" / "web-ui" / "role.yaml": web_ui_roles(InstallNamespaces()),
         CONFIG / "components" / "web-ui-forward-auth" / "role.yaml": forward_auth_roles(InstallNamespaces()),
         CONFIG / "components" / "workload-clusters" / "role.yaml": kubeconfig_roles(InstallNamespaces()),

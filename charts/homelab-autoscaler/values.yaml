@@ -143,11 +143,11 @@ homeAssistant:
     # Offer the control Mode with the options on and auto, and Wake for.
     mode: true
     # Let that control also set and replace the mode off.
-    modeOff: true
+    modeOff: false
     # Offer the switch that reclaims and returns a machine with an owner. A reclaim deletes pods immediately.
-    reclaim: true
+    reclaim: false
     # Offer the switch that freezes a pool.
-    freeze: true
+    freeze: false
   # How long that switch freezes a pool. At most `7d`.
   freezeDuration: 4h
   # Name of the cluster in MQTT topics and entity IDs. The default changes if you rebuild the cluster.

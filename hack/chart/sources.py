@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 import yaml
 
 from chart.template import InAction
+from homelab_autoscaler.install.permissions import HOME_ASSISTANT_OPT_IN_ROLES
 
 ROOT = Path(__file__).resolve().parents[2]
 CONFIG = ROOT / "config"
@@ -22,7 +23,6 @@ COMPONENTS = {
     "components/cluster-autoscaler": ".Values.clusterAutoscaler.enabled",
     "components/grafana": ".Values.dashboard.enabled",
     "components/high-availability": ".Values.highAvailability.enabled",
-    "components/home-assistant": ".Values.homeAssistant.broker",
     "components/notifications": ".Values.notifications.enabled",
     "components/wake-on-lan": ".Values.wakeOnLan.enabled",
     "components/web-ui": ".Values.webUI.enabled",
@@ -35,9 +35,13 @@ COMPONENTS = {
     "prometheus": ".Values.serviceMonitor.enabled",
 }
 """The Helm value that enables each folder."""
+_BRIDGE = "components/home-assistant"
+_BRIDGE_FOLDERS = (_BRIDGE, *(f"{_BRIDGE}-{role}" for role in HOME_ASSISTANT_OPT_IN_ROLES))
+"""The Home Assistant bridge with all controls. `substitutions` adds the condition of each control."""
 _OTHER_FOLDERS = {
     "default",
-    "components/home-assistant-all-namespaces",
+    *_BRIDGE_FOLDERS,
+    f"{_BRIDGE}-all-namespaces",
     "agent",
     "agent-older-kernels",
     "samples",
@@ -95,6 +99,8 @@ def read_config() -> list[Manifest]:
 
     def add(part: str, before: ObjectsByKey, after: ObjectsByKey, *actions: str) -> None:
         """Add the objects that are new in `after`, and make its changes to existing objects conditional."""
+        for key in before.keys() - after.keys():
+            manifests[key].actions.append(_negated(actions[-1]))
         for key, body in after.items():
             if key in before:
                 manifests[key].body = _merge_conditional(manifests[key].body, before[key], body, actions[-1])
@@ -107,14 +113,10 @@ def read_config() -> list[Manifest]:
     base = _kustomize_build(parts)
     for folder, value in COMPONENTS.items():
         add(Path(folder).name, base, _kustomize_build(parts, folder), f"if {value}")
-    bridge = "components/home-assistant"
-    add(
-        "home-assistant",
-        _kustomize_build(parts, bridge),
-        _kustomize_build(parts, bridge, f"{bridge}-all-namespaces"),
-        f"if {COMPONENTS[bridge]}",
-        "if .Values.allNamespaces.enabled",
-    )
+    bridge, has_broker = _kustomize_build(parts, *_BRIDGE_FOLDERS), "if .Values.homeAssistant.broker"
+    add("home-assistant", base, bridge, has_broker)
+    cluster_wide = _kustomize_build(parts, *_BRIDGE_FOLDERS, f"{_BRIDGE}-all-namespaces")
+    add("home-assistant", bridge, cluster_wide, has_broker, "if .Values.allNamespaces.enabled")
     agent = _kustomize_build(["agent"])
     enabled = "if .Values.agent.enabled"
     add("agent", {}, agent, enabled)
@@ -124,6 +126,10 @@ def read_config() -> list[Manifest]:
         for (kind, _, name), body in _kustomize_build(["pool"]).items()
     ]
     return [*manifests.values(), *extra_pool_manifests]
+
+
+def _negated(action: str) -> str:
+    return f"if not ({action.removeprefix('if ')})"
 
 
 def _load_yaml(path: Path) -> Any:
@@ -165,5 +171,5 @@ def _merge_conditional(merged: Any, before: Any, after: Any, action: str) -> Any
         common = [_merge_conditional(*versions, action) for versions in zip(merged, before, after, strict=False)]
         return [*common, *merged[len(before) :], *(InAction(action, value) for value in after[len(before) :])]
     if isinstance(merged, list) and before[1:] == after:
-        return [InAction(f"if not ({action.removeprefix('if ')})", merged[0]), *merged[1:]]
+        return [InAction(_negated(action), merged[0]), *merged[1:]]
     return InAction(action, after, merged)

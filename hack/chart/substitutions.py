@@ -59,13 +59,13 @@ _BRIDGE_ROLES = {
 }
 """The condition for each optional role of the Home Assistant bridge."""
 _BRIDGE_FLAGS = {
-    "--control=mode": "mode",
-    "--control=wake-for": "mode",
-    "--mode-off": "mode-off",
-    "--control=reclaim": "reclaim",
-    "--control=freeze": "freeze",
+    3: ("--control=mode", "mode"),
+    4: ("--control=wake-for", "mode"),
+    9: ("--control=freeze", "freeze"),
+    10: ("--mode-off", "mode-off"),
+    11: ("--control=reclaim", "reclaim"),
 }
-"""The role that each flag needs, in the order of the Deployment's flags."""
+"""Each optional flag and the role that it needs, by its position in the Deployment's arguments."""
 _RBAC_KINDS = ("Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding")
 _OPTIONAL_SECRET = {"secretName": Inline(". | quote"), "defaultMode": 0o440, "optional": True}
 """A missing Secret must not keep the operator from starting."""
@@ -147,10 +147,10 @@ SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
         f"{_CONTAINER} args 2": "--broker={{ .Values.homeAssistant.broker }}",
         **{
             f"{_CONTAINER} args {index}": InAction(f"if {_BRIDGE_ROLES[role]}", flag)
-            for index, (flag, role) in enumerate(_BRIDGE_FLAGS.items(), start=3)
+            for index, (flag, role) in _BRIDGE_FLAGS.items()
         },
-        f"{_CONTAINER} args 8": "--freeze-duration={{ .Values.homeAssistant.freezeDuration }}",
-        f"{_CONTAINER} args 9": "--discovery-prefix={{ .Values.homeAssistant.discoveryPrefix }}",
+        f"{_CONTAINER} args 5": "--freeze-duration={{ .Values.homeAssistant.freezeDuration }}",
+        f"{_CONTAINER} args 6": "--discovery-prefix={{ .Values.homeAssistant.discoveryPrefix }}",
         f"{_CONTAINER} args ++": InAction("with .Values.homeAssistant.clusterName", "--cluster-name={{ . }}"),
         **_workload_substitutions("homeAssistant."),
         f"{_POD} priorityClassName": InAction("with .Values.homeAssistant.priorityClassName", Inline(". | quote")),

@@ -213,13 +213,13 @@ VALUES = (
     ChartValue(
         "homeAssistant.controls.mode", True, "Offer the control Mode with the options on and auto, and Wake for."
     ),
-    ChartValue("homeAssistant.controls.modeOff", True, "Let that control also set and replace the mode off."),
+    ChartValue("homeAssistant.controls.modeOff", False, "Let that control also set and replace the mode off."),
     ChartValue(
         "homeAssistant.controls.reclaim",
-        True,
+        False,
         "Offer the switch that reclaims and returns a machine with an owner. A reclaim deletes pods immediately.",
     ),
-    ChartValue("homeAssistant.controls.freeze", True, "Offer the switch that freezes a pool."),
+    ChartValue("homeAssistant.controls.freeze", False, "Offer the switch that freezes a pool."),
     ChartValue(
         "homeAssistant.freezeDuration",
         "4h",

@@ -325,6 +325,8 @@ HOME_ASSISTANT_POOL_PERMISSIONS: Final = {
     "freeze": FREEZE_PERMISSIONS,
 }
 """By the suffix of the role's name. Each control has its own role, so that an installation can leave it out."""
+HOME_ASSISTANT_OPT_IN_ROLES: Final = ("freeze", "mode-off", "reclaim")
+"""One action on `entity_id: all` could lose work through these controls, so each has its own Kustomize component."""
 
 ACTION_ACCOUNTS: Final = (HOME_ASSISTANT_ACCOUNT, WEB_ACCOUNT)
 """The optional ServiceAccounts that run actions. An admission policy of the same name limits each."""

@@ -14,6 +14,7 @@ from homelab_autoscaler.install.permissions import (
     FORWARD_AUTH_PERMISSIONS,
     HOME_ASSISTANT_ACCOUNT,
     HOME_ASSISTANT_CLUSTER_PERMISSIONS,
+    HOME_ASSISTANT_OPT_IN_ROLES,
     HOME_ASSISTANT_POOL_PERMISSIONS,
     KUBECONFIG_PERMISSIONS,
     MANAGER_PERMISSIONS,
@@ -211,16 +212,21 @@ def forward_auth_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
     ]
 
 
-def home_assistant_roles(namespaces: InstallNamespaces, *, all_namespaces: bool = False) -> list[JsonObject]:
-    """Return the Home Assistant bridge's roles and bindings, or those that it also needs for all namespaces."""
+def home_assistant_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
+    """Return the Home Assistant bridge's roles and bindings, except those of the opt-in controls."""
     subject = _service_account_subject(HOME_ASSISTANT_ACCOUNT, namespaces.manager)
-    scope = _CLUSTER_WIDE if all_namespaces else namespaces.pools
-    objects = []
-    if not all_namespaces:
-        objects += _role_and_binding(HOME_ASSISTANT_ACCOUNT, HOME_ASSISTANT_CLUSTER_PERMISSIONS, _CLUSTER_WIDE, subject)
-    for suffix, permissions in HOME_ASSISTANT_POOL_PERMISSIONS.items():
-        objects += _role_and_binding(f"{HOME_ASSISTANT_ACCOUNT}-{suffix}", permissions, scope, subject)
+    objects = _role_and_binding(HOME_ASSISTANT_ACCOUNT, HOME_ASSISTANT_CLUSTER_PERMISSIONS, _CLUSTER_WIDE, subject)
+    for suffix in HOME_ASSISTANT_POOL_PERMISSIONS:
+        if suffix not in HOME_ASSISTANT_OPT_IN_ROLES:
+            objects += home_assistant_pool_role(suffix, namespaces)
     return objects
+
+
+def home_assistant_pool_role(suffix: str, namespaces: InstallNamespaces) -> list[JsonObject]:
+    """Return one role of the Home Assistant bridge in the pools' namespace, and its binding."""
+    subject = _service_account_subject(HOME_ASSISTANT_ACCOUNT, namespaces.manager)
+    permissions = HOME_ASSISTANT_POOL_PERMISSIONS[suffix]
+    return _role_and_binding(f"{HOME_ASSISTANT_ACCOUNT}-{suffix}", permissions, namespaces.pools, subject)
 
 
 def agent_roles(namespaces: InstallNamespaces) -> list[JsonObject]:

@@ -29,6 +29,7 @@ OPTIONS = {
 ALL_OPTION_VALUES = [value for values in OPTIONS.values() for value in values]
 HTTP_ROUTE = "webUI.enabled=true,webUI.httpRoute.enabled=true,webUI.httpRoute.host=machines.lan"
 GATEWAY = "webUI.httpRoute.parentRefs[0].name=gateway"
+BRIDGE_IN_ALL_NAMESPACES = "components/home-assistant-all-namespaces"
 DEFAULT_FOLDERS = [
     entry.removeprefix("../")
     for entry in yaml.load((CONFIG / "default/kustomization.yaml").read_text(), yaml.CSafeLoader)["resources"]
@@ -77,8 +78,11 @@ def test_chart_output_matches_kustomize_output(render, tmp_path, option):
         folders.insert(0, "components/cluster-api")
     if option.startswith("components/web-ui-"):
         folders = sorted({"components/web-ui", "components/web-ui-plaintext", option})
-    if option == "components/home-assistant-all-namespaces":
-        folders[:0] = ["components/all-namespaces", "components/home-assistant"]
+    if option.startswith("components/home-assistant-"):
+        folders.insert(0, "components/home-assistant")
+    if BRIDGE_IN_ALL_NAMESPACES in folders:
+        folders = sorted({*folders, "components/all-namespaces"} - {BRIDGE_IN_ALL_NAMESPACES})
+        folders.append(BRIDGE_IN_ALL_NAMESPACES)
     with_crds = option not in OPTIONS
     config = os.path.relpath(CONFIG, tmp_path)
     agents = [name for name in folders if name.startswith("agent")]
@@ -387,16 +391,16 @@ def test_reverse_proxies_are_told_to_use_tls_and_which_ca_to_trust():
 
 @pytest.mark.parametrize("all_namespaces", [False, True])
 @pytest.mark.parametrize(
-    ("disabled", "controls", "writable"),
+    ("settings", "controls", "writable"),
     [
-        (["reclaim"], ["mode", "wake-for", "--mode-off", "freeze"], {"nodes", "groups"}),
-        (["modeOff", "reclaim", "freeze"], ["mode", "wake-for"], {"nodes"}),
-        (["mode", "freeze"], ["reclaim"], {"nodereclaims", "scheduledmachines"}),
-        (["mode", "modeOff", "reclaim", "freeze"], [], set()),
+        ([], ["mode", "wake-for"], {"nodes"}),
+        (["modeOff=true", "freeze=true"], ["mode", "wake-for", "freeze", "--mode-off"], {"nodes", "groups"}),
+        (["mode=false", "modeOff=true", "reclaim=true"], ["reclaim"], {"nodereclaims", "scheduledmachines"}),
+        (["mode=false"], [], set()),
     ],
 )
-def test_home_assistant_may_write_only_for_its_enabled_controls(render, all_namespaces, disabled, controls, writable):
-    values = [f"homeAssistant.controls.{name}=false" for name in disabled]
+def test_home_assistant_may_write_only_for_its_enabled_controls(render, all_namespaces, settings, controls, writable):
+    values = [f"homeAssistant.controls.{setting}" for setting in settings]
     manifests = objects(*render("homeAssistant.broker=mqtt://a", f"allNamespaces.enabled={all_namespaces}", *values))
     (container,) = manifests["Deployment", OPERATOR_NAMESPACE, HOME_ASSISTANT_ACCOUNT]["spec"]["template"]["spec"][
         "containers"
@@ -412,5 +416,4 @@ def test_home_assistant_may_write_only_for_its_enabled_controls(render, all_name
     ]
     assert any("keep-off" in rule["verbs"] for _, rule in rules) == ("--mode-off" in controls)
     written = {(namespace, resource) for namespace, rule in rules for resource in rule["resources"]}
-    scopes = [POOLS_NAMESPACE, None] if all_namespaces else [POOLS_NAMESPACE]
-    assert written == {(scope, resource) for scope in scopes for resource in writable}
+    assert written == {(None if all_namespaces else POOLS_NAMESPACE, resource) for resource in writable}

@@ -22,8 +22,9 @@ ALWAYS = {"daysOfWeek": ["mon-sun"], "hoursOfDay": ["0-23"], "timezone": "UTC"}
 
 @pytest.fixture(scope="module")
 def token(cluster):
-    """Install the component without its Deployment, and return a client with the bridge's token."""
-    files = (ROOT / "config/components/home-assistant" / f"{name}.yaml" for name in ("role", "policy", "deployment"))
+    """Install the components without the Deployment, and return a client with the bridge's token."""
+    files = [ROOT / "config/components/home-assistant" / f"{name}.yaml" for name in ("role", "policy", "deployment")]
+    files += ROOT.glob("config/components/home-assistant-*/role.yaml")
     objects = [body for path in files for body in load_all(path.read_text(), CSafeLoader)]
     cluster.apply_objects([body for body in objects if body["kind"] != "Deployment"])
     return cluster.client_for(USER)

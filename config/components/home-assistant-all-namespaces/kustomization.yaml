@@ -1,8 +1,7 @@
-# Shows the pools of all namespaces in Home Assistant. List it after home-assistant, and also use all-namespaces.
+# Shows the pools of all namespaces in Home Assistant. List it after the other home-assistant components, and also
+# use all-namespaces.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
-resources:
-  - role.yaml
 patches:
   - target:
       kind: Deployment
@@ -14,3 +13,18 @@ patches:
       - op: replace
         path: /spec/template/spec/containers/0/args/1
         value: --all-namespaces
+  - target:
+      kind: Role
+      name: homelab-autoscaler-home-assistant-.*
+    options: {allowKindChange: true}
+    patch: |-
+      - {op: replace, path: /kind, value: ClusterRole}
+      - {op: remove, path: /metadata/namespace}
+  - target:
+      kind: RoleBinding
+      name: homelab-autoscaler-home-assistant-.*
+    options: {allowKindChange: true}
+    patch: |-
+      - {op: replace, path: /kind, value: ClusterRoleBinding}
+      - {op: replace, path: /roleRef/kind, value: ClusterRole}
+      - {op: remove, path: /metadata/namespace}

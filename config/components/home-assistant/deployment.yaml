@@ -82,9 +82,6 @@ spec:
             - --broker=mqtt://mqtt.example
             - --control=mode
             - --control=wake-for
-            - --mode-off
-            - --control=reclaim
-            - --control=freeze
             - --freeze-duration=4h
             - --discovery-prefix=homeassistant
             - --credentials=/etc/mqtt

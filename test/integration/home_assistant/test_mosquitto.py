@@ -199,6 +199,24 @@ def test_entities_follow_slots_and_pools_also_across_a_restart(lab, home, start_
     home.until(lambda: home.devices().keys() == {lab.machine, "other"} and len(home.retained) == 5)
 
 
+def test_switches_that_are_no_longer_offered_are_removed_and_ignored(lab, home, start_bridge):
+    bridge = start_bridge()
+    home.until(lambda: home.state(POOL) and home.state(lab.machine))
+    assert "reclaim_config" in home.entities(lab.machine)
+    assert bridge.stop() == 0
+
+    bridge = start_bridge(controls=["--control=mode"])
+    home.until(
+        lambda: "reclaim_config" not in home.entities(lab.machine) and "freeze_config" not in home.entities(POOL)
+    )
+    # Home Assistant would keep an entity whose component is only left out.
+    assert home.devices()[lab.machine]["components"]["reclaim_config"] == {"platform": "switch"}
+    mode_topic = home.devices()[lab.machine]["components"]["mode"]["command_topic"]
+    home.publish(mode_topic.replace("/mode/", "/reclaim/"), "ON")
+    bridge.until_logged("unknown control")
+    assert lab.pool.client.list(NodeReclaim, lab.pool.namespace).items == []
+
+
 def test_idle_bridge_is_silent_until_home_assistant_or_the_broker_restarts(lab, broker, home, start_bridge):
     port, record = free_port(), lab.world.recorder.open(lab.pool.namespace)
     start_bridge(f"--health-address=127.0.0.1:{port}")

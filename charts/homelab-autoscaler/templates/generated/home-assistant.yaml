@@ -14,6 +14,7 @@ metadata:
 automountServiceAccountToken: false
 {{- end }}
 {{- if .Values.homeAssistant.broker }}
+{{- if not (.Values.allNamespaces.enabled) }}
 {{- if .Values.rbac.create }}
 {{- if .Values.homeAssistant.controls.freeze }}
 ---
@@ -37,7 +38,9 @@ rules:
 {{- end }}
 {{- end }}
 {{- end }}
+{{- end }}
 {{- if .Values.homeAssistant.broker }}
+{{- if not (.Values.allNamespaces.enabled) }}
 {{- if .Values.rbac.create }}
 {{- if .Values.homeAssistant.controls.mode }}
 ---
@@ -61,7 +64,9 @@ rules:
 {{- end }}
 {{- end }}
 {{- end }}
+{{- end }}
 {{- if .Values.homeAssistant.broker }}
+{{- if not (.Values.allNamespaces.enabled) }}
 {{- if .Values.rbac.create }}
 {{- if (and .Values.homeAssistant.controls.mode .Values.homeAssistant.controls.modeOff) }}
 ---
@@ -86,7 +91,9 @@ rules:
 {{- end }}
 {{- end }}
 {{- end }}
+{{- end }}
 {{- if .Values.homeAssistant.broker }}
+{{- if not (.Values.allNamespaces.enabled) }}
 {{- if .Values.rbac.create }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -121,7 +128,9 @@ rules:
       - watch
 {{- end }}
 {{- end }}
+{{- end }}
 {{- if .Values.homeAssistant.broker }}
+{{- if not (.Values.allNamespaces.enabled) }}
 {{- if .Values.rbac.create }}
 {{- if .Values.homeAssistant.controls.reclaim }}
 ---
@@ -150,6 +159,7 @@ rules:
       - scheduledmachines
     verbs:
       - patch
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -184,6 +194,7 @@ rules:
 {{- end }}
 {{- end }}
 {{- if .Values.homeAssistant.broker }}
+{{- if not (.Values.allNamespaces.enabled) }}
 {{- if .Values.rbac.create }}
 {{- if .Values.homeAssistant.controls.freeze }}
 ---
@@ -208,7 +219,9 @@ subjects:
 {{- end }}
 {{- end }}
 {{- end }}
+{{- end }}
 {{- if .Values.homeAssistant.broker }}
+{{- if not (.Values.allNamespaces.enabled) }}
 {{- if .Values.rbac.create }}
 {{- if .Values.homeAssistant.controls.mode }}
 ---
@@ -233,7 +246,9 @@ subjects:
 {{- end }}
 {{- end }}
 {{- end }}
+{{- end }}
 {{- if .Values.homeAssistant.broker }}
+{{- if not (.Values.allNamespaces.enabled) }}
 {{- if .Values.rbac.create }}
 {{- if (and .Values.homeAssistant.controls.mode .Values.homeAssistant.controls.modeOff) }}
 ---
@@ -258,7 +273,9 @@ subjects:
 {{- end }}
 {{- end }}
 {{- end }}
+{{- end }}
 {{- if .Values.homeAssistant.broker }}
+{{- if not (.Values.allNamespaces.enabled) }}
 {{- if .Values.rbac.create }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -281,7 +298,9 @@ subjects:
     namespace: '{{ .Release.Namespace }}'
 {{- end }}
 {{- end }}
+{{- end }}
 {{- if .Values.homeAssistant.broker }}
+{{- if not (.Values.allNamespaces.enabled) }}
 {{- if .Values.rbac.create }}
 {{- if .Values.homeAssistant.controls.reclaim }}
 ---
@@ -303,6 +322,7 @@ subjects:
   - kind: ServiceAccount
     name: homelab-autoscaler-home-assistant
     namespace: '{{ .Release.Namespace }}'
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -380,19 +400,19 @@ spec:
             {{- if .Values.homeAssistant.controls.mode }}
             - --control=wake-for
             {{- end }}
+            - '--freeze-duration={{ .Values.homeAssistant.freezeDuration }}'
+            - '--discovery-prefix={{ .Values.homeAssistant.discoveryPrefix }}'
+            - --credentials=/etc/mqtt
+            - '--health-address=:8081'
+            {{- if .Values.homeAssistant.controls.freeze }}
+            - --control=freeze
+            {{- end }}
             {{- if (and .Values.homeAssistant.controls.mode .Values.homeAssistant.controls.modeOff) }}
             - --mode-off
             {{- end }}
             {{- if .Values.homeAssistant.controls.reclaim }}
             - --control=reclaim
             {{- end }}
-            {{- if .Values.homeAssistant.controls.freeze }}
-            - --control=freeze
-            {{- end }}
-            - '--freeze-duration={{ .Values.homeAssistant.freezeDuration }}'
-            - '--discovery-prefix={{ .Values.homeAssistant.discoveryPrefix }}'
-            - --credentials=/etc/mqtt
-            - '--health-address=:8081'
             {{- with .Values.homeAssistant.clusterName }}
             - '--cluster-name={{ . }}'
             {{- end }}

@@ -1,0 +1,13 @@
+# Lets Home Assistant set and replace the mode off. List it after home-assistant.
+apiVersion: kustomize.config.k8s.io/v1alpha1
+kind: Component
+resources:
+  - role.yaml
+patches:
+  - target:
+      kind: Deployment
+      name: homelab-autoscaler-home-assistant
+    patch: |-
+      - op: add
+        path: /spec/template/spec/containers/0/args/-
+        value: --mode-off
