@@ -39,7 +39,7 @@ rules:
   - apiGroups: [infra.homecluster.dev]
     resources: [nodeclaims]
     verbs: [create, delete, patch]
-  # Without "create" or "update", an admission policy allows only the requests that `claim` and `unclaim` write.
+  # Without "create" or "update", an admission policy allows only the requests that `on` and `auto` write.
   - apiGroups: [infra.homecluster.dev]
     resources: [nodes]
     verbs: [patch]

@@ -38,8 +38,6 @@ def values_schema(values: Sequence[ChartValue]) -> dict[str, Any]:
         "global": {"type": "object", "description": "Not used. Helm passes it to every subchart."},
         "enabled": {"type": "boolean", "description": "Not used. A parent chart can use it as a condition."},
     }
-    # The schema's own error could not name the new value, so templates/validate.yaml rejects this one.
-    schema["properties"]["homeAssistant"]["properties"]["switches"] = {"description": "Renamed to `controls`."}
     return {"$schema": "http://json-schema.org/draft-07/schema#", **schema}
 
 

@@ -85,11 +85,6 @@ _SUGGESTIONS: Final = {
     "test": "power test",
 }
 """The command to suggest for a word that has the same meaning but a different spelling."""
-_RENAMED: Final = {
-    "claim": 'Use "on", or "run MACHINE -- COMMAND".',
-    "unclaim": 'Use "auto". Instead of "unclaim --force", use "off --force".',
-    "keep-off": 'Use "off". Instead of "keep-off --undo", use "auto".',
-}
 
 
 class RootGroup(CommandGroup):
@@ -135,7 +130,7 @@ class RootGroup(CommandGroup):
         if name not in self.list_commands(ctx) and not ctx.resilient_parsing:
             known = [command for command, _, _ in self.summaries()]
             hint = f'Did you mean "{_SUGGESTIONS[name]}"?' if name in _SUGGESTIONS else did_you_mean(name, known)
-            ctx.fail(f'Unknown command "{name}". {_RENAMED.get(name, hint)}'.strip())
+            ctx.fail(f'Unknown command "{name}". {hint}'.strip())
         return super().resolve_command(ctx, args)
 
     def shell_complete(self, ctx: Any, incomplete: str) -> Any:

@@ -288,7 +288,7 @@ MODE_PERMISSIONS: Final = (Permission(PermissionScope.POOLS, _INFRA_GROUP, "node
 KEEP_OFF_PERMISSIONS: Final = (
     Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodes", ("keep-off", "patch"), "on; off; auto"),
 )
-REMODE_PERMISSIONS: Final = (
+RECLAIM_PERMISSIONS: Final = (
     Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodereclaims", ("create", "delete", "reclaim"), "reclaim; return"),
     Permission(
         PermissionScope.POOLS, _SCHEDULE_GROUP, "scheduledmachines", ("patch",), "enable after a return; extend; skip"
@@ -303,7 +303,7 @@ WEB_TOKEN_SECONDS: Final = 600
 WEB_ACCOUNT_PERMISSIONS: Final = (
     *ACTION_READ_PERMISSIONS,
     *KEEP_OFF_PERMISSIONS,
-    *REMODE_PERMISSIONS,
+    *RECLAIM_PERMISSIONS,
     *FREEZE_PERMISSIONS,
 )
 FORWARD_AUTH_PERMISSIONS: Final = (
@@ -321,7 +321,7 @@ HOME_ASSISTANT_POOL_PERMISSIONS: Final = {
     "read": tuple(replace(entry, verbs=(*entry.verbs, "watch")) for entry in ACTION_READ_PERMISSIONS),
     "mode": MODE_PERMISSIONS,
     "mode-off": KEEP_OFF_PERMISSIONS,
-    "reclaim": REMODE_PERMISSIONS,
+    "reclaim": RECLAIM_PERMISSIONS,
     "freeze": FREEZE_PERMISSIONS,
 }
 """By the suffix of the role's name. Each control has its own role, so that an installation can leave it out."""

@@ -243,6 +243,24 @@ def test_a_release_continues_from_each_helm_status_and_keeps_its_values(install)
 
 
 @pytest.mark.exhaustive
+def test_a_release_with_an_unknown_value_is_unchanged_until_the_value_is_removed(install, tmp_path):
+    lenient = shutil.copytree(CHART, tmp_path / "chart", ignore=shutil.ignore_patterns("values.schema.json"))
+    helm(
+        "install", MANAGER, str(lenient), "--create-namespace", "--set=dryRun=true,homeAssistant.switches.keepOff=false"
+    )
+    before = helm("history", MANAGER)
+
+    with pytest.raises(importlib.import_module("cluster").CommandError, match=r"(?s)(?=.*'dryRun')(?=.*'switches')"):
+        install(REPOSITORY, FIRST)
+    with pytest.raises(subprocess.CalledProcessError):
+        helm("upgrade", MANAGER, str(CHART))
+    assert helm("history", MANAGER) == before
+
+    install(REPOSITORY, FIRST, "--set=dryRun=null,homeAssistant.switches=null")
+    assert deployed()[0].endswith(FIRST)
+
+
+@pytest.mark.exhaustive
 def test_a_release_whose_pod_cannot_start_returns_to_the_running_operator(install):
     with pytest.raises(SystemExit, match=r"cannot pull the image: no such host\n.*imagePullSecrets.*\n.*again\.$"):
         install(UNREACHABLE, FIRST)

@@ -11,6 +11,7 @@ from installed.cluster import ROOT, InstalledCluster
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1.enums import Call
 from homelab_api.v2alpha1.group import GroupSpec
+from homelab_api.v2alpha1.node import SlotSpec
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 
 pytestmark = [pytest.mark.chart, pytest.mark.timeout(300)]
@@ -55,10 +56,12 @@ def test_schedule_providers_are_rendered_with_their_kind():
     }
 
 
-def test_pool_accepts_exactly_the_fields_of_a_group():
+def test_pool_accepts_exactly_the_fields_of_a_group_and_its_slots():
     schema = json.loads((ROOT / "charts/homelab-pools/values.schema.json").read_text())
     fields = schema["properties"]["groups"]["additionalProperties"]["properties"]
     assert set(fields) == {"machines", *(field.alias for field in GroupSpec.model_fields.values())}
+    machine_fields = fields["machines"]["additionalProperties"]["properties"]
+    assert set(machine_fields) == {field.alias for field in SlotSpec.model_fields.values()}
     assert "bootSpacing" in render({"groups": {"rack": {"bootSpacing": "20s"}}}).stderr
 
 

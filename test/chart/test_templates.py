@@ -318,7 +318,6 @@ def test_autoscaler_version_defaults_to_cluster_version(version, tag):
         (f"{HTTP_ROUTE},{GATEWAY}", "or set webUI.plaintext=true"),
         (f"{HTTP_ROUTE},{GATEWAY},webUI.plaintext=true,webUI.httpRoute.caConfigMap=ca", "Remove one of the two"),
         ("homeAssistant.broker=mqtt://user:password@mqtt.lan", "homeAssistant/broker"),
-        ("homeAssistant.switches.keepOff=false", "now homeAssistant.controls.* keepOff is now modeOff"),
         ("image.tag=1234567", "want string"),
         ("dryRun=true", "dryRun"),
         ("allNamespaces.namespaces={attic}", "Set allNamespaces.enabled"),

@@ -24,9 +24,6 @@
 {{- if and .Values.clusterAPI.workloadClusters.enabled (not .Values.clusterAPI.enabled) }}
   {{- fail "clusterAPI.workloadClusters.enabled is true, but only Cluster API machines can join a workload cluster. Set clusterAPI.enabled=true." }}
 {{- end }}
-{{- if hasKey .Values.homeAssistant "switches" }}
-  {{- fail "homeAssistant.switches is now homeAssistant.controls. In it, keepOn is now mode, and keepOff is now modeOff. Rename these values. If Helm reuses the old ones, add --set homeAssistant.switches=null." }}
-{{- end }}
 {{- with .Values.webUI }}
   {{- range $name, $part := pick . "forwardAuth" "httpRoute" "ingress" }}
     {{- if and $part.enabled (not $.Values.webUI.enabled) }}

@@ -68,7 +68,6 @@ def home_assistant(
     mode_off: Annotated[
         bool, typer.Option("--mode-off", help="Let the control `mode` set and replace off. Needs the verb `keep-off`.")
     ] = False,
-    switch: Annotated[str, typer.Option(hidden=True)] = "",
     freeze_duration: Annotated[
         str, typer.Option(metavar="DURATION", help="How long the freeze switch freezes a pool. At most 7 days.")
     ] = "4h",
@@ -99,8 +98,6 @@ def home_assistant(
         # Offer sensors and the modes on and auto
         homelab-autoscaler home-assistant --broker mqtt://mqtt.lan --control mode
     """
-    if switch:
-        raise UsageError("--switch is now --control. Replace keep-on with mode, and --switch=keep-off with --mode-off.")
     try:  # The help and the reference pages must work without the optional library.
         from homelab_autoscaler.home_assistant.bridge import Bridge  # noqa: PLC0415
         from homelab_autoscaler.home_assistant.broker import Broker  # noqa: PLC0415

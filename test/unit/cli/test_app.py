@@ -29,23 +29,6 @@ def test_every_command_module_is_registered():
     assert sorted({entry.module for entry in COMMANDS.values()}) == sorted(command_modules())
 
 
-@pytest.mark.parametrize(
-    ("old", "new"),
-    [
-        ("claim nas --for 2h", '"on"'),
-        ("claim nas -- true", '"run MACHINE -- COMMAND"'),
-        ("unclaim nas", '"auto"'),
-        ("unclaim nas --force", '"off --force"'),
-        ("keep-off nas", '"off"'),
-        ("keep-off nas --undo", '"auto"'),
-    ],
-)
-def test_old_command_fails_and_names_the_new_one(old, new):
-    result = CliRunner().invoke(app, old)
-    assert result.exit_code == 2
-    assert new in result.output
-
-
 def test_version_option_prints_the_same_as_the_version_command():
     option, command = (CliRunner().invoke(app, [argument]) for argument in ("--version", "version"))
     assert (option.exit_code, option.stdout) == (0, command.stdout)

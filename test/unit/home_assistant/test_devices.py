@@ -138,8 +138,3 @@ def test_invalid_flag_is_named_and_a_password_is_not_repeated(flag, capsys):
     message = capsys.readouterr().err
     assert flag.partition("=")[0] in message
     assert "s3cret" not in message
-
-
-def test_old_flag_names_the_new_ones(capsys):
-    assert main(["home-assistant", "--broker=mqtt://host", "--switch=keep-on", "--switch=keep-off"]) == 2
-    assert re.search("--control.*--mode-off", capsys.readouterr().err, re.DOTALL)
