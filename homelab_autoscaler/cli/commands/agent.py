@@ -37,7 +37,7 @@ _MAX_COMMAND_LINE_LENGTH: Final = 100
 
 def main(arguments: Sequence[str]) -> int:
     """Run the agent. Return 0 after a stop signal, or 2 if the arguments or configuration are invalid."""
-    options = _build_parser().parse_args(arguments)
+    options = build_parser().parse_args(arguments)
     _configure_logs()
     if not sys.platform.startswith("linux"):
         return _usage_error("the agent reads the processes of a Linux node. Run it on the node.")
@@ -136,7 +136,8 @@ def _dry_run(options: argparse.Namespace, own_arguments: bytes) -> int:
     return 0
 
 
-def _build_parser() -> argparse.ArgumentParser:
+def build_parser() -> argparse.ArgumentParser:
+    """Return the parser of the agent's flags."""
     environ = os.environ
     parser = argparse.ArgumentParser(
         f"{program_name()} agent",
