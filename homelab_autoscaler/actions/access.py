@@ -9,9 +9,11 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim
-from homelab_autoscaler.slot.requests import StoredRequests
+from homelab_autoscaler.slot.requests import find_keep_off
 
 if TYPE_CHECKING:
+    from datetime import datetime
+
     from homelab_api.meta import KubeObject
 
 
@@ -56,21 +58,22 @@ _WRITES: Final[dict[Action, tuple[type[KubeObject], tuple[str, ...]]]] = {
 }
 
 
-def required_access(action: Action, target: KubeObject) -> tuple[Access, ...]:
+def required_access(action: Action, target: KubeObject, now: datetime) -> tuple[Access, ...]:
     """Return the permissions for the main write of an action.
 
     Args:
         action: The action.
         target: The ScheduledMachine for a schedule action or a Cluster API machine, the Group for a freeze action, and
             otherwise the slot.
+        now: The time at which the target was read.
     """
     if isinstance(target, ScheduledMachine) and action is Action.RECLAIM:
         return (Access("patch", "", "nodes", "", target.status.node_ref.name if target.status.node_ref else ""),)
     if isinstance(target, ScheduledMachine) and action is Action.RETURN:
         reclaims = NodeReclaim.resource
         may_return = Access("reclaim", reclaims.group, reclaims.plural, target.namespace, target.name)
-        return (*required_access(Action.FOLLOW, target), may_return)
-    replaces_off = action in {Action.ON, Action.AUTO} and isinstance(target, Node) and StoredRequests.read(target).off
+        return (*required_access(Action.FOLLOW, target, now), may_return)
+    replaces_off = action in {Action.ON, Action.AUTO} and isinstance(target, Node) and find_keep_off(target, now)
     kind, verbs = _WRITES[Action.OFF if replaces_off else action]
     resource = kind.resource
     # RBAC cannot restrict `create` by name.

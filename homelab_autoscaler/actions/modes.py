@@ -80,10 +80,9 @@ def change_requests(actor: Actor, slot: Node, change: Callable[[Node, StoredRequ
             return Change(current, before, after)
         # Store the active claim's UID, so that deleting the claim ends the new request.
         after = current_requests(current, claims, actor.clock.now(), after)
+        changes = after.with_ended(StoredRequests.read(current), actor.clock.now()).changes_to(current)
         with suppress(ConflictError):
-            return Change(
-                patch_metadata(actor.client, current, {"annotations": after.changes_to(current)}), before, after
-            )
+            return Change(patch_metadata(actor.client, current, {"annotations": changes}), before, after)
     raise ActionError(f"the requests of {slot.name} keep changing. Try again.")
 
 

@@ -10,6 +10,7 @@ from homelab_autoscaler.actions.modes import change_requests, check_may_power_on
 from homelab_autoscaler.slot.requests import (
     ENDED_SCRIPTS,
     MAX_SCRIPTS,
+    SCRIPT_EXPIRY,
     StoredRequests,
     UserRequest,
     why_kept_off,
@@ -22,8 +23,6 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.actions.base import Actor
 
-EXPIRY: Final = timedelta(minutes=5)
-"""Long enough for a restart of the API server."""
 _RENEW_AFTER: Final = timedelta(seconds=30)
 _LINGER: Final = timedelta(minutes=1)
 """How long the machine stays on after a command, for the next one."""
@@ -70,19 +69,21 @@ class ScriptRequest:
         now, own = self._now(), record.scripts.get(self._id)
         if self._has_finished:
             raise ActionError("the command has ended")
-        if own is not None and own.until is not None and own.until > now + EXPIRY - _RENEW_AFTER:
+        if own is not None and own.until is not None and own.until > now + SCRIPT_EXPIRY - _RENEW_AFTER:
             return record
         running = {key: script for key, script in record.scripts.items() if key != ENDED_SCRIPTS}
         if own is None:
             if rejection := why_kept_off(slot, now):
                 raise ActionError(rejection)
             if self._until is not None and now < self._until and not record.has_requests:
-                self._until = now + EXPIRY
+                self._until = now + SCRIPT_EXPIRY
                 raise ActionError("a user has deleted its NodeClaim")
             if len(running) >= MAX_SCRIPTS:
                 raise ActionError(f"{slot.name} already has {MAX_SCRIPTS} commands. Wait until one of them has ended.")
             record = with_retry(slot, record)
-        return replace(record, scripts=running | {self._id: UserRequest(now + EXPIRY, self._actor.recorded_name)})
+        return replace(
+            record, scripts=running | {self._id: UserRequest(now + SCRIPT_EXPIRY, self._actor.recorded_name)}
+        )
 
     def _check_readable(self, slot: Node) -> None:
         if problem := why_unreadable(slot):

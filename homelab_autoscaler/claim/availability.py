@@ -13,7 +13,6 @@ from homelab_autoscaler.phase import has_lasting_cordon
 from homelab_autoscaler.phase.observation import Observation, observe
 from homelab_autoscaler.slot.boot_record import Boot, has_orphaned_shutdown, needs_shutdown, stored_boot
 from homelab_autoscaler.slot.depends_on import reported_host_problem
-from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.power_cut import find_power_cut, unclaimed_since_resume
 from homelab_autoscaler.slot.power_test import is_under_test
 from homelab_autoscaler.slot.requests import find_keep_off, why_unreadable
@@ -35,7 +34,6 @@ class ObstacleKind(Enum):
     RECLAIMED = auto()
     KEPT_OFF = auto()
     POWER_CUT = auto()
-    TIME_IN_FUTURE = auto()
     CLAIMED = auto()
     POWER_CYCLE_TEST = auto()
     SHARED_NODE = auto()
@@ -126,8 +124,6 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
     elif (problem := why_unreadable(slot)) and inputs.observation.power is PowerState.OFF:
         yield Obstacle(ObstacleKind.KEPT_OFF, problem)
     yield from _power_cut_obstacles(inputs)
-    if FreezeCause.TIME_IN_FUTURE in [entry.reason for entry in slot.status.conditions]:
-        yield Obstacle(ObstacleKind.TIME_IN_FUTURE, "it has a timestamp in the future")
     yield from (
         Obstacle(ObstacleKind.CLAIMED, f"it is in use by claim {claim.name}") for claim in inputs.claims if claim.active
     )

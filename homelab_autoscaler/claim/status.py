@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.meta import Condition, JsonObject
-    from homelab_api.v2alpha1 import Node
+    from homelab_api.v2alpha1 import Node, NodeClaimStatus
     from homelab_api.v2alpha1.energy import ClaimEnergy
     from homelab_api.v2alpha1.nodeclaim import StrayPod
     from homelab_autoscaler.runtime import Client, Clock, EventRecorder
@@ -145,6 +145,10 @@ class ClaimStatusWriter:
         """Merge conditions into the status. Nothing is written if they are unchanged."""
         publish_condition_warnings(self._events, claim, changes)
         return self._write(claim, fields={}, changes=changes)
+
+    def replace_times(self, claim: NodeClaim, corrected: NodeClaimStatus) -> None:
+        """Write a copy of the claim's status that differs only in its times. Nothing is written if it is equal."""
+        self._write(claim, {} if corrected == claim.status else corrected.to_json())
 
     def set_requests(self, claim: NodeClaim, requests: Sequence[RequestStatus]) -> NodeClaim:
         """Set `status.requests`. Nothing is written if they are unchanged."""

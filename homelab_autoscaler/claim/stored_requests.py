@@ -75,11 +75,9 @@ def _has_user_deleted(slot: Node, key: str, claim: NodeClaim | None) -> bool:
 
 
 def _without_ended(record: StoredRequests, now: datetime) -> StoredRequests:
-    off = None if record.off is None or record.off.is_over(now) else record.off
-    on = None if record.on is None or record.on.is_over(now) or off else record.on
-    scripts = {key: script for key, script in record.scripts.items() if not script.is_over(now)}
-    retry_after_claim = record.retry_after_claim if on or scripts else ""
-    return replace(record, on=on, off=off, scripts=scripts, retry_after_claim=retry_after_claim)
+    record = record.without_ended(now)
+    on = None if record.off else record.on
+    return replace(record, on=on, retry_after_claim=record.retry_after_claim if on or record.scripts else "")
 
 
 def _claim_key(slot: Node, claim: NodeClaim) -> str:

@@ -98,7 +98,7 @@ def ready_goal(cluster: Cluster, slot: Node) -> Goal:
             raise CommandError(f"its boot failed ({last.reason}): {message.rstrip('.')}. {explain}")
         if invalid := find_condition(status.conditions, SlotCondition.INVALID_SLOT):
             raise CommandError(f"{invalid.message.rstrip('.')}. {explain}")
-        record = StoredRequests.read(machine.slot)
+        record = StoredRequests.read(machine.slot).without_ended(machine.at)
         if machine.reclaim is not None and not machine.reclaim.deleting:
             raise CommandError("it was reclaimed")
         if not (record.on or record.scripts) or record.off:

@@ -7,7 +7,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import GroupCondition, Node
 from homelab_autoscaler.claim.attempts import needs_summary
 from homelab_autoscaler.lifecycle.observation.snapshot_readers import INDEX_SLOT, node_name_of_slot
-from homelab_autoscaler.runtime import Request
+from homelab_autoscaler.runtime import Request, ServerClock
 from homelab_autoscaler.runtime.controller.predicate import any_of, changed
 from homelab_autoscaler.slot.depends_on import INDEX_HOST
 from homelab_autoscaler.slot.device_conflicts import find_device_conflicts
@@ -15,10 +15,14 @@ from homelab_autoscaler.slot.job_identity import job_slot_name, slot_of_probe
 from homelab_autoscaler.slot.power_cut import find_power_cut
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+    from typing import Any
+
     from homelab_api.core import CoreNode, Job
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim
     from homelab_autoscaler.lifecycle.observation.cached_objects import CachedObjects
+    from homelab_autoscaler.runtime import Lister, Manager
 
 type Mapper[T] = Callable[[T], list[Request]]
 
@@ -145,3 +149,14 @@ class EventMappers:
         claims = self._cached.claims.by_index(INDEX_SLOT, f"{request.namespace}/{request.name}")
         last_claim = slot.status.last_claim if slot else None
         return [Request(c.namespace, c.name) for c in claims if c.holds_machine or needs_summary(c, last_claim)]
+
+
+def requeue_on_clock_jump(manager: Manager, objects: Lister[Any], enqueue: Callable[[Request], None]) -> None:
+    """Reconcile all objects when the clock jumps. Their requeue delays can be days long, and used the old time."""
+
+    def requeue_all(_: float) -> None:
+        for obj in objects.list():
+            enqueue(Request(obj.namespace, obj.name))
+
+    if isinstance(manager.clock, ServerClock):
+        manager.clock.on_jump(requeue_all)

@@ -10,7 +10,7 @@ from homelab_api.conditions import merge_conditions, without_conditions
 from homelab_api.v2alpha1 import Group, UpsState, UpsStatus
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.group import write_group_status
-from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result
+from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result, last_jump
 from homelab_autoscaler.runtime.controller.predicate import objects
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.ups.reading import FailureReason, ReadFailure
@@ -49,7 +49,7 @@ class UpsReconciler:
         now = deps.clock.now()
         is_on_battery = group.status.ups is not None and group.status.ups.state is UpsState.ON_BATTERY
         has_lost_machine = is_on_battery and any(map(has_lost_ready_machine, deps.operator.pool_snapshots(group)))
-        status = next_status(group, result, now, has_lost_machine=has_lost_machine)
+        status = next_status(group, result, now, has_lost_machine=has_lost_machine, jump=last_jump(deps.clock))
         updated = _with_status(group, ups=status)
         changes = ups_conditions(updated, result, find_active_freeze(group, now))
         updated = _with_status(updated, conditions=merge_conditions(group.status.conditions, changes, now))

@@ -61,9 +61,7 @@ _OBSTACLE_TEXTS: Final = {
     ObstacleKind.NEWER_SCHEMA: _MISCONFIGURED,
 }
 """Replaces the messages that name other objects."""
-_BLOCKERS: Final = frozenset(
-    {ObstacleKind.RECLAIMED, ObstacleKind.KEPT_OFF, ObstacleKind.POWER_CUT, ObstacleKind.TIME_IN_FUTURE}
-)
+_BLOCKERS: Final = frozenset({ObstacleKind.RECLAIMED, ObstacleKind.KEPT_OFF, ObstacleKind.POWER_CUT})
 _POWER_ON_OBSTACLES: Final = frozenset({ObstacleKind.EXHAUSTED, ObstacleKind.KUBELET_ALIVE})
 """These only prevent a power-on, which a running machine does not need."""
 _NODE_STARTUP_WAIT: Final = timedelta(minutes=5)

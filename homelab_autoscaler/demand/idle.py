@@ -50,6 +50,7 @@ from homelab_autoscaler.lifecycle.rules.requests import MachineRequest, RequestI
 from homelab_autoscaler.phase import has_foreign_cordon, has_lasting_cordon
 from homelab_autoscaler.phase.history import has_booted_often
 from homelab_autoscaler.phase.observation import observe
+from homelab_autoscaler.runtime import wait_start
 from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.future_times import is_far_ahead
@@ -333,8 +334,9 @@ def _idle_since(usage: Usage, slot: Node, claim: NodeClaim, seen_pods: Sequence[
     node_name, now = slot.spec.kubernetes_node_name, usage.now.replace(microsecond=0)
     stored = claim.condition(ClaimCondition.IDLE)
     since = stored.last_transition_time if stored is not None and stored.status == "True" else None
-    if since is None or since > now:
+    if since is None:
         return now
+    since = wait_start(since, usage.clock_jump)
     # The pods that started and ended between two plans or while the operator was not running, and when they ended.
     running = {pod.uid for pod in usage.pods_to_evict(slot)}
     past = [(pod, now) for pod in seen_pods if pod.state.node_name == node_name and pod.uid not in running]

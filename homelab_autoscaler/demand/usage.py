@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.demand.pod_fit.moves import UnplacedPod
     from homelab_autoscaler.demand.pod_fit.selectors import Term
     from homelab_autoscaler.demand.trigger import Trigger
+    from homelab_autoscaler.runtime import ClockJump
     from homelab_autoscaler.slot.moved_pods import MovedPods
 
 _MIN_STAY: Final = timedelta(hours=1)
@@ -96,9 +97,9 @@ def is_lasting(claim: NodeClaim, now: datetime) -> bool:
 class Usage:
     """Determines which pods need their machines, for one view of the cluster."""
 
-    def __init__(self, view: ClusterView, trigger: Trigger, now: datetime) -> None:
+    def __init__(self, view: ClusterView, trigger: Trigger, now: datetime, clock_jump: ClockJump | None = None) -> None:
         self.view, self.trigger = view, trigger
-        self.now = now
+        self.now, self.clock_jump = now, clock_jump
         self._priority_cutoff = trigger.priority_cutoff
 
     def pods_to_evict(self, slot: Node) -> list[PodSummary]:

@@ -19,6 +19,7 @@ from homelab_autoscaler.lifecycle.rules.hosts import claim_created_for
 from homelab_autoscaler.lifecycle.rules.requests import MachineRequest, RequestInput
 from homelab_autoscaler.phase import has_foreign_cordon
 from homelab_autoscaler.phase.history import last_running_at
+from homelab_autoscaler.runtime import wait_start
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.parser import parse_schedule, validate_windows
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
@@ -66,7 +67,8 @@ def maintenance_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
         return
     spec, now = snapshot.group.spec.maintenance if snapshot.group else None, snapshot.now
     if claim.status.ready_at is not None:
-        until = min(claim.status.ready_at, now) + (spec or Maintenance()).duration
+        duration = (spec or Maintenance()).duration
+        until = wait_start(claim.status.ready_at, snapshot.clock_jump, within=duration) + duration
         yield from [MachineRequest(MAINTENANCE, until=until)] if now < until else []
     elif claim.committed or (spec is not None and next_open_time(spec, now) == now):
         yield MachineRequest(MAINTENANCE, is_polled=True)

@@ -5,6 +5,7 @@ They are computed from the informer caches on each scrape, so no state is kept p
 
 from collections import Counter
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from itertools import product
 from typing import TYPE_CHECKING
 
@@ -27,7 +28,6 @@ from homelab_autoscaler.views.ups import is_shed, ups_report
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
-    from datetime import datetime
 
     from prometheus_client import Metric
 
@@ -76,6 +76,7 @@ class FleetSnapshot:
         leader_period: When this process became the leader, and the current time. None on a standby, which then exports
             no energy metrics.
         nodes_without_agent: The names of the nodes that should have a ready reclaim agent and have none.
+        at: The time of the scrape.
     """
 
     groups: Sequence[Group] = ()
@@ -86,6 +87,7 @@ class FleetSnapshot:
     nodes: Sequence[CoreNode] = ()
     nodes_without_agent: Sequence[str] = ()
     schedules: Sequence[ScheduledMachine] = ()
+    at: datetime = field(default_factory=lambda: datetime.now(UTC))
 
 
 class FleetCollector(Collector):
@@ -292,7 +294,11 @@ def _ups_metrics(fleet: FleetSnapshot, slots: Sequence[LabeledSlot]) -> Iterator
         "slot_shed",
         "1 for each machine with a stored request that a power cut overrules, and that counts again afterwards",
         ("group", "slot"),
-        ((slot_labels, 1) for slot_labels, slot in slots if is_shed(slot, groups.get((slot.namespace, slot.group)))),
+        (
+            (slot_labels, 1)
+            for slot_labels, slot in slots
+            if is_shed(slot, groups.get((slot.namespace, slot.group)), fleet.at)
+        ),
     )
 
 

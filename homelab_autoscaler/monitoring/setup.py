@@ -49,6 +49,7 @@ def add_machine_metrics(manager: Manager, namespace: str | None, nodes_without_a
             nodes.lister.list(),
             tuple(nodes_without_agent),
             schedules.lister.list(),
+            at=manager.clock.now(),
         )
 
     recorder = ActivityRecorder(

@@ -59,7 +59,7 @@ from homelab_autoscaler.runtime.errors import (
     UnauthorizedError,
     UnavailableError,
 )
-from homelab_autoscaler.runtime.server_clock import ServerClock
+from homelab_autoscaler.runtime.server_clock import ClockJump, ServerClock, last_jump, steady_for, wait_start
 from homelab_autoscaler.runtime.stop import StopSignal
 
 # A command that only sends requests must not wait for these modules and their libraries, so they load on first use.
@@ -99,6 +99,7 @@ __all__ = [
     "Client",
     "ClientConfig",
     "Clock",
+    "ClockJump",
     "ConfigError",
     "ConflictError",
     "Controller",
@@ -140,8 +141,11 @@ __all__ = [
     "UnauthorizedError",
     "UnavailableError",
     "get_or_none",
+    "last_jump",
     "load_config",
     "patch_metadata",
     "reread",
     "run_process",
+    "steady_for",
+    "wait_start",
 ]

@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 
 TOLERANCE: Final = 2.0
 """The skew in seconds that is left uncorrected. The Date header has whole seconds and is delayed by the network."""
+MIN_JUMP: Final = timedelta(minutes=5)
+"""A smaller correction is no `ClockJump`, because the clocks of several API servers may differ by that much."""
 _MIN_YEAR: Final = 1900
 _MAX_YEAR: Final = 2999
 
@@ -40,6 +42,31 @@ class _Anchor(NamedTuple):
     monotonic: float
 
 
+class ClockJump(NamedTuple):
+    """A large change of the API server's clock while this process was running. The times have whole seconds.
+
+    Attributes:
+        before: The time just before the jump.
+        after: The time just after it.
+        previous: The `after` of the previous jump, or None if there was none.
+    """
+
+    before: datetime
+    after: datetime
+    previous: datetime | None = None
+
+    def skipped_since(self, start: datetime | None, within: timedelta | None = None) -> bool:
+        """Return whether the jump has cut a wait short. `within` is its length, unless it is known to be running."""
+        if start is None or self.after < self.before:
+            return False
+        return (self.previous or start) <= start <= self.before and (within is None or self.before < start + within)
+
+
+def wait_start(start: datetime, jump: ClockJump | None, within: timedelta | None = None) -> datetime:
+    """Return the effective start of a wait. It starts again if the jump has cut it short."""
+    return jump.after if jump and jump.skipped_since(start, within) else start
+
+
 class ServerClock(Clock):
     """A clock with the API server's wall-clock time and the local monotonic time.
 
@@ -49,6 +76,10 @@ class ServerClock(Clock):
 
     Args:
         base: The local clock.
+
+    Attributes:
+        last_jump: The latest large jump, or None. The correction by the first response is none.
+        steady_since: The monotonic time of that jump, or else of the clock's creation.
     """
 
     def __init__(self, base: Clock | None = None) -> None:
@@ -56,6 +87,9 @@ class ServerClock(Clock):
         self._lock = threading.Lock()
         self._anchor = _Anchor(self._base.now(), self._base.monotonic())
         self._last_date = ""
+        self._has_server_time = False
+        self.last_jump: ClockJump | None = None
+        self.steady_since = self._anchor.monotonic
         self._listeners: list[Callable[[float], None]] = []
 
     def on_jump(self, listener: Callable[[float], None]) -> None:
@@ -103,9 +137,27 @@ class ServerClock(Clock):
                 return
             # The header is rounded down to whole seconds, so it is half a second behind on average.
             server_time = header_time + timedelta(seconds=0.5)
-            skew = (server_time - self.now()).total_seconds()
+            expected = self.now()
+            if self._has_server_time and abs(server_time - expected) > MIN_JUMP:
+                previous = self.last_jump.after if self.last_jump else None
+                self.last_jump = ClockJump(expected.replace(microsecond=0), header_time, previous)
+                self.steady_since = received_at
+            self._has_server_time = True
+            skew = (server_time - expected).total_seconds()
             if abs(skew) <= TOLERANCE:
                 return
             self._anchor = _Anchor(server_time, received_at)
         for listener in self._listeners:
             listener(skew)
+
+
+def last_jump(clock: Clock) -> ClockJump | None:
+    """Return the latest large jump of the clock. Only a `ServerClock` notices one."""
+    return clock.last_jump if isinstance(clock, ServerClock) else None
+
+
+def steady_for(clock: Clock) -> timedelta:
+    """Return for how long this process has seen the clock run without a large jump."""
+    if not isinstance(clock, ServerClock):
+        return timedelta.max
+    return timedelta(seconds=clock.monotonic() - clock.steady_since)

@@ -11,11 +11,13 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
+from homelab_autoscaler.runtime import wait_start
 from homelab_autoscaler.schedule.parser import duration_or_default
 from homelab_autoscaler.schedule.window import next_change
 
 if TYPE_CHECKING:
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
+    from homelab_autoscaler.runtime import ClockJump
     from homelab_autoscaler.schedule.evaluation import ScheduleState
 
 DEFAULT_TIMEOUT: Final = timedelta(minutes=5)
@@ -31,7 +33,12 @@ class GracePeriod:
 
 
 def grace_period(
-    machine: ScheduledMachine, schedule: ScheduleState, now: datetime, *, may_run_pods: bool
+    machine: ScheduledMachine,
+    schedule: ScheduleState,
+    now: datetime,
+    *,
+    may_run_pods: bool,
+    jump: ClockJump | None = None,
 ) -> GracePeriod:
     """Return the machine's current grace period.
 
@@ -40,6 +47,7 @@ def grace_period(
         schedule: Its evaluated schedule.
         now: The API server's time.
         may_run_pods: Whether the machine has a node that may run pods. If not, the period has zero length.
+        jump: The latest jump of the clock.
     """
     length = timedelta()
     if may_run_pods:
@@ -50,6 +58,7 @@ def grace_period(
         started_at = _recent_window_end(machine, now, length)
     if started_at is None:
         started_at = now.replace(microsecond=0)
+    started_at = wait_start(started_at, jump, within=length)
     return GracePeriod(started_at=started_at, ends_at=started_at + length)
 
 

@@ -11,6 +11,7 @@ from homelab_autoscaler.schedule.table import ScheduleAction, ScheduleInput, Sch
 
 if TYPE_CHECKING:
     from homelab_api.fivespot.v1beta1 import ScheduledMachine, SpotScheduleStatus
+    from homelab_autoscaler.runtime import ClockJump
     from homelab_autoscaler.schedule.backend.base import ObservedMachine
     from homelab_autoscaler.schedule.evaluation import ScheduleState
 
@@ -101,6 +102,8 @@ def build_schedule_snapshot(
     observed: ObservedMachine,
     now: datetime,
     answer: SpotScheduleStatus | None = None,
+    *,
+    jump: ClockJump | None = None,
 ) -> ScheduleSnapshot:
     """Build the snapshot and select the matching rule."""
     rule = match_schedule_rule(
@@ -118,20 +121,26 @@ def build_schedule_snapshot(
             terminating=observed.terminating,
         )
     )
-    timestamps = _shutdown_timestamps(machine, schedule, observed, rule, now)
+    timestamps = _shutdown_timestamps(machine, schedule, observed, rule, now, jump=jump)
     return ScheduleSnapshot(
         machine=machine, schedule=schedule, observed=observed, rule=rule, timestamps=timestamps, now=now, answer=answer
     )
 
 
 def _shutdown_timestamps(
-    machine: ScheduledMachine, schedule: ScheduleState, observed: ObservedMachine, rule: ScheduleRule, now: datetime
+    machine: ScheduledMachine,
+    schedule: ScheduleState,
+    observed: ObservedMachine,
+    rule: ScheduleRule,
+    now: datetime,
+    *,
+    jump: ClockJump | None,
 ) -> ScheduleTimestamps:
     """Return the start of the shutdown and the end of the grace period, as far as the rule needs them."""
     started = machine.status.shutdown_started_at
     match rule.action:
         case ScheduleAction.REMOVE_AFTER_GRACE_PERIOD:
-            period = grace_period(machine, schedule, now, may_run_pods=observed.may_run_pods)
+            period = grace_period(machine, schedule, now, may_run_pods=observed.may_run_pods, jump=jump)
             return ScheduleTimestamps(shutdown_started_at=period.started_at, grace_ends_at=period.ends_at)
         case ScheduleAction.REMOVE_FOR_DELETION | ScheduleAction.REMOVE_FOR_KILL_SWITCH if observed.exists:
             return ScheduleTimestamps(shutdown_started_at=started or now.replace(microsecond=0))

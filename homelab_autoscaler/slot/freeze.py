@@ -37,6 +37,8 @@ class FreezeCause(StrEnum):
     NEWER_SCHEMA = "NewerSchema"
     TIME_IN_FUTURE = "TimeInFuture"
     """Applies to one machine, not to its pool."""
+    CLOCK_CHANGED = "ClockChanged"
+    """Applies to every machine, and only the running operator knows about it."""
 
 
 @dataclass(frozen=True)

@@ -3,7 +3,8 @@
 They are in an annotation, because GitOps tools would revert a field of the spec.
 """
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from datetime import timedelta
 from enum import StrEnum
 from typing import TYPE_CHECKING, Annotated, Final
 
@@ -22,6 +23,8 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
 
 MAX_SCRIPTS: Final = 32
+SCRIPT_EXPIRY: Final = timedelta(minutes=5)
+"""How long a script's request lasts after a renewal. That is long enough for a restart of the API server."""
 ENDED_SCRIPTS: Final = "ended"
 """The ID of the entry that all commands share after their exit. It bridges the gap to the next command."""
 _MAX_NAME_LENGTH: Final = 100
@@ -121,6 +124,21 @@ class StoredRequests(RecordWithDefaults):
     def has_requests(self) -> bool:
         """Whether anything in the record asks for the machine to be on."""
         return bool(self.on or self.scripts or self.adopted or self.untested)
+
+    def without_ended(self, now: datetime) -> StoredRequests:
+        """Return the record without the entries whose end has passed."""
+        on = None if self.on is None or self.on.is_over(now) else self.on
+        off = None if self.off is None or self.off.is_over(now) else self.off
+        scripts = {key: script for key, script in self.scripts.items() if not script.is_over(now)}
+        return replace(self, on=on, off=off, scripts=scripts)
+
+    def with_ended(self, stored: StoredRequests, now: datetime) -> StoredRequests:
+        """Return the record to store. It keeps the ended entries of `stored`, because the clock may be ahead."""
+        on = replace(stored.on, applied="") if stored.on and stored.on.is_over(now) and not self.off else None
+        off = stored.off if stored.off and stored.off.is_over(now) else None
+        ended = [item for item in stored.scripts.items() if item[1].is_over(now) and item[0] not in self.scripts]
+        scripts = dict(ended[: max(0, MAX_SCRIPTS - len(self.scripts))]) | self.scripts
+        return replace(self, on=self.on or on, off=self.off or off, scripts=scripts)
 
     def changes_to(self, slot: Node) -> dict[str, str | None]:
         """Return the annotation change that stores this record, or {} if the slot has an equal one."""

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.v2alpha1 import Group, Ups
+    from homelab_autoscaler.runtime import ClockJump
     from homelab_autoscaler.ups.reading import Reading
 
 _FULL: Final = 100
@@ -32,16 +33,24 @@ _SHED_STATES: Final = frozenset({UpsState.SHEDDING, UpsState.RECOVERING})
 
 
 def next_status(
-    group: Group, result: Reading | ReadFailure, now: datetime, *, has_lost_machine: bool = False
+    group: Group,
+    result: Reading | ReadFailure,
+    now: datetime,
+    *,
+    has_lost_machine: bool = False,
+    jump: ClockJump | None = None,
 ) -> UpsStatus:
     """Return the `status.ups` that follows from the latest result. The Group must have `spec.ups`.
 
     `has_lost_machine` means that a machine of the pool may have lost power while the pool was on battery.
+    `jump` is the latest jump of the clock.
     """
     spec, now = group.spec.ups, now.replace(microsecond=0)
     assert spec is not None
     status = group.status.ups or UpsStatus()
     status = status.model_copy(update={"since": status.since or now} | rewound_fields(status, now))
+    if jump and jump.skipped_since(status.since) and (sheds_at(spec, status) or resumes_at(spec, status)):
+        status = status.model_copy(update={"since": jump.after})
     if isinstance(result, ReadFailure):
         status = status.model_copy(
             update={"unreachable_since": status.unreachable_since or now, "low_while_charged_since": None}

@@ -90,7 +90,7 @@ def summarize_slot(
         idle=idle_report(claim, machine.group),
         wake_backoff_until=max(backoff_ends(slot, machine.at).values(), default=None),
         maintenance=maintenance_report(machine.slot_snapshot(settings), settings) if has_read else None,
-        shed=claim is None and is_shed(slot, machine.group),
+        shed=claim is None and is_shed(slot, machine.group, machine.at),
     )
 
 

@@ -11,6 +11,8 @@ from homelab_autoscaler.views.models import Deadline, Line, UpsReport
 from homelab_autoscaler.views.text import sentence
 
 if TYPE_CHECKING:
+    from datetime import datetime
+
     from homelab_api.v2alpha1 import Group, Node
 
 _SUMMARIES: Final = {
@@ -57,6 +59,6 @@ def ups_report(group: Group | None) -> UpsReport | None:
     )
 
 
-def is_shed(slot: Node, group: Group | None) -> bool:
+def is_shed(slot: Node, group: Group | None, now: datetime) -> bool:
     """Return whether a power cut overrules a stored request, which counts again afterwards."""
-    return bool(why_claim_rejected(slot, group)) and StoredRequests.read(slot).has_requests
+    return bool(why_claim_rejected(slot, group)) and StoredRequests.read(slot).without_ended(now).has_requests

@@ -477,7 +477,8 @@ def test_forward_auth_user_is_not_offered_what_the_service_account_may_not_do(cl
     access = ClusterAccess(Reviewer(cluster.client, clock), clock, "operator")
     user = DelegatedUser(access, OPERATOR_NAMESPACE, {"user": "root", "groups": ["system:masters"]})
     capi_machine = ScheduledMachine.model_validate({"metadata": {"name": "capi"}, "spec": {"schedule": ALWAYS_CLOSED}})
-    assert [user.may(action, capi_machine) for action in (Action.RECLAIM, Action.RETURN)] == [False, True]
+    assert not user.may(Action.RECLAIM, capi_machine, clock.now())
+    assert user.may(Action.RETURN, capi_machine, clock.now())
 
 
 def test_client_for_a_token_does_not_present_the_operators_certificate(cluster):

@@ -276,7 +276,7 @@ def _settled_goal(slot: Node, changed_at: datetime) -> Goal:
     reason = "it is reclaimed" if slot.status.phase is SlotPhase.RECLAIMED else why_stays_on(slot, by_user=False)
 
     def is_reached(machine: MachineObjects) -> bool:
-        claim, record = machine.claim, StoredRequests.read(machine.slot)
+        claim, record = machine.claim, StoredRequests.read(machine.slot).without_ended(machine.at)
         if claim is not None and claim.wants_machine:
             exists = {
                 MANUAL: record.on,

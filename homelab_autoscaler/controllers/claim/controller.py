@@ -14,7 +14,7 @@ from homelab_autoscaler.controllers.claim.cleanup import (
     ttl_end,
 )
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
-from homelab_autoscaler.controllers.mappers import EventMappers, freeze_or_power_cut_changed
+from homelab_autoscaler.controllers.mappers import EventMappers, freeze_or_power_cut_changed, requeue_on_clock_jump
 from homelab_autoscaler.lifecycle.observation.snapshot_readers import claims_of
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result, get_or_none
 
@@ -61,7 +61,7 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         return deps.cached.slots.get(claim.slot_name, namespace) if claim else None
 
     mappers, namespace = EventMappers(deps.cached), deps.options.namespace
-    (
+    controller = (
         ControllerBuilder(manager, "claim")
         .for_(NodeClaim, namespace=namespace)
         .watches(Node, mappers.to_claims(mappers.slot), namespace=namespace, in_informer_thread=True)
@@ -74,6 +74,7 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         .with_options(workers=deps.options.workers)
         .complete(ErrorReporter(deps, ClaimReconciler(deps), find_slot))
     )
+    requeue_on_clock_jump(manager, deps.cached.claims, controller.enqueue)
 
 
 def _must_be_left_alone(snapshot: SlotSnapshot | None, claim: NodeClaim) -> bool:

@@ -33,6 +33,7 @@ from homelab_autoscaler.runtime import (
     NotFoundError,
     Request,
     Result,
+    last_jump,
     patch_metadata,
 )
 from homelab_autoscaler.slot.moved_pods import MovedPods
@@ -85,7 +86,7 @@ class IdleReconciler:
         if view is None:
             return self._wait_for_pods()
         self._unsynced_since = None
-        usage = Usage(view, deps.options.wake_trigger, now)
+        usage = Usage(view, deps.options.wake_trigger, now, last_jump(deps.clock))
         plan = plan_releases(usage, deps.protection, deps.settings, seen_pods.values())
         self._throttle.end()
         delays, has_released = [deps.settings.idle_resync, *self._follow_ending_claims(usage)], False
@@ -186,7 +187,9 @@ class IdleReconciler:
             | {CoreNode: deps.client.list(CoreNode).items}
         )
         now = deps.clock.now()
-        plan = plan_releases(Usage(view, deps.options.wake_trigger, now), deps.protection, deps.settings)
+        plan = plan_releases(
+            Usage(view, deps.options.wake_trigger, now, last_jump(deps.clock)), deps.protection, deps.settings
+        )
         confirmed = next((entry for entry in plan if entry.claim.uid == candidate.claim.uid), None)
         if confirmed is None or not confirmed.is_due(now):
             return False

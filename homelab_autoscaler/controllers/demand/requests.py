@@ -82,7 +82,7 @@ class PodRequests:
             view = self.workloads.with_current_pods(view, snapshot.node_name) if uncached else view
         except IncompleteListError:
             return _UNKNOWN_PODS
-        usage = Usage(view, self._trigger, snapshot.now)
+        usage = Usage(view, self._trigger, snapshot.now, snapshot.clock_jump)
         blocking_pods = usage.find_blocking_pods(snapshot.slot, usage.pods_to_evict(snapshot.slot))
         return blocking_pods[0].pod.requester if blocking_pods else ""
 

@@ -24,8 +24,7 @@ from homelab_api.fivespot.v1beta1 import (
 )
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
-from homelab_autoscaler.controllers.mappers import EventMappers, freeze_or_power_cut_changed
-from homelab_autoscaler.controllers.schedule.shipped import requeue_on_clock_jump
+from homelab_autoscaler.controllers.mappers import EventMappers, freeze_or_power_cut_changed, requeue_on_clock_jump
 from homelab_autoscaler.controllers.schedule.workload_clusters import ClusterApiForwarder, new_workload_clusters
 from homelab_autoscaler.controllers.slot.conditions import find_config_error
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
@@ -38,6 +37,7 @@ from homelab_autoscaler.runtime import (
     Manager,
     Request,
     Result,
+    last_jump,
 )
 from homelab_autoscaler.runtime.client.objects import add_finalizer, remove_finalizer
 from homelab_autoscaler.schedule.backend.base import BackendResult
@@ -151,7 +151,7 @@ class ScheduledMachineReconciler:
             self._states.confirmed_answers[machine.namespace, machine.name] = machine.metadata.generation, answer.active
         observed = backend.observe(machine, now)
         state = self._states.get(machine.with_spot_schedule(answer), now)
-        return build_schedule_snapshot(machine, state, observed, now, answer)
+        return build_schedule_snapshot(machine, state, observed, now, answer, jump=last_jump(self._deps.clock))
 
     def _run_action(self, backend: ScheduleBackend, snapshot: ScheduleSnapshot) -> BackendResult:
         """Run the rule's action. A denial by the API server becomes a failed outcome with the server's message."""

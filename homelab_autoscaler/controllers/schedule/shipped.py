@@ -6,13 +6,14 @@ See docs/integrations/schedule-providers.md.
 
 from abc import ABC, abstractmethod
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from homelab_api.meta import format_time
 from homelab_api.spotschedules.v1alpha1 import PrometheusSpotSchedule, ScheduleProviderReason, TimeBasedSpotSchedule
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
+from homelab_autoscaler.controllers.mappers import requeue_on_clock_jump
 from homelab_autoscaler.lifecycle.other_controllers import FIVE_SPOT, ControllerDetector
-from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ControllerBuilder, Lister, Request, Result, ServerClock
+from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ControllerBuilder, Request, Result
 from homelab_autoscaler.runtime.controller.predicate import changed
 from homelab_autoscaler.schedule.shipped.answer import DISABLED, Answer, invalid_spec, ready_condition, status_patch
 from homelab_autoscaler.schedule.shipped.threshold import evaluate_value, find_spec_error
@@ -20,7 +21,6 @@ from homelab_autoscaler.schedule.shipped.time_based import evaluate_windows
 from homelab_autoscaler.schedule.window import SEARCH_HORIZON
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
     from datetime import datetime
 
     from homelab_api.meta import JsonObject
@@ -209,14 +209,3 @@ def _register[S: (TimeBasedSpotSchedule, PrometheusSpotSchedule)](
         .complete(ErrorReporter(deps, reconciler, lambda *key: manager.cache.lister(kind).get(*key)))
     )
     requeue_on_clock_jump(manager, manager.cache.lister(kind), controller.enqueue)
-
-
-def requeue_on_clock_jump(manager: Manager, objects: Lister[Any], enqueue: Callable[[Request], None]) -> None:
-    """Reconcile all objects when the clock jumps. Their requeue delays can be days long, and used the old time."""
-
-    def requeue_all(_: float) -> None:
-        for obj in objects.list():
-            enqueue(Request(obj.namespace, obj.name))
-
-    if isinstance(manager.clock, ServerClock):
-        manager.clock.on_jump(requeue_all)

@@ -11,11 +11,12 @@ from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
-from homelab_autoscaler.controllers.mappers import EventMappers, pool_changed
+from homelab_autoscaler.controllers.mappers import EventMappers, pool_changed, requeue_on_clock_jump
 from homelab_autoscaler.controllers.slot import (
     activity,
     boot,
     cleanup,
+    clock,
     finalizer,
     hosts,
     operations,
@@ -67,6 +68,7 @@ def _observe(steps: Steps) -> bool:
     """Store what has happened. A misconfigured or reclaimed slot needs this too."""
     return steps.run(
         pause_drain,
+        clock.correct_times,
         boot.record_boot,
         records.store_records,
         pending_shutdown.sync,
@@ -170,4 +172,5 @@ def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorRec
         .with_options(workers=deps.options.workers)
         .complete(ErrorReporter(deps, SlotReconciler(deps, monitor)))
     )
+    requeue_on_clock_jump(manager, deps.cached.slots, controller.enqueue)
     return controller.enqueue

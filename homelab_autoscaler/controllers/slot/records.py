@@ -1,6 +1,8 @@
 """The step that keeps a slot's records up to date. Each record has a function that returns its changes."""
 
-from typing import TYPE_CHECKING
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, Node
@@ -8,16 +10,20 @@ from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
 from homelab_autoscaler.lifecycle.rules.hosts import is_active
 from homelab_autoscaler.lifecycle.rules.user_requests import is_test_over, updated_record
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
+from homelab_autoscaler.runtime import steady_for
 from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.depends_on import HostRecord
 from homelab_autoscaler.slot.device_conflicts import PowerDevices, device_record, find_device_conflicts
 from homelab_autoscaler.slot.power_test import PowerTest
-from homelab_autoscaler.slot.requests import why_unreadable
+from homelab_autoscaler.slot.requests import StoredRequests, why_unreadable
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
+
+_KEEP_ENDED: Final = timedelta(days=1)
+"""How long the clock can be ahead before a mode that has ended too early is lost."""
 
 
 def store_records(deps: ControllerDependencies, cached: SlotSnapshot) -> bool:
@@ -36,8 +42,18 @@ def _all_changes(deps: ControllerDependencies, snapshot: SlotSnapshot) -> dict[s
 def _request_changes(deps: ControllerDependencies, snapshot: SlotSnapshot) -> dict[str, str | None]:
     """Return the changes to the stored requests, and remove a power test that is over."""
     slot, record = snapshot.slot, updated_record(deps.request_input(snapshot))
+    record = record.with_ended(_worth_keeping(deps, snapshot, record), snapshot.now)
     changes = {} if why_unreadable(slot) else record.changes_to(slot)
     return changes | (PowerTest.changes(slot, None) if is_test_over(snapshot) else {})
+
+
+def _worth_keeping(deps: ControllerDependencies, snapshot: SlotSnapshot, current: StoredRequests) -> StoredRequests:
+    """Return the slot's record without the ended entries that must not count again if the clock is set back."""
+    stored = StoredRequests.read(snapshot.slot)
+    if steady_for(deps.clock) >= _KEEP_ENDED:
+        stored = stored.without_ended(snapshot.now - _KEEP_ENDED)
+    # A later *on* replaces an ended *off*. A user who may not change *off* cannot remove it.
+    return replace(stored, off=replace(stored.off, forced_at=None) if stored.off and not current.on else None)
 
 
 def _host_changes(deps: ControllerDependencies, snapshot: SlotSnapshot) -> dict[str, str | None]:

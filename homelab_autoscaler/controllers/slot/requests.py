@@ -25,7 +25,7 @@ from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
 from homelab_autoscaler.slot.power_test import PowerTest, is_under_test
-from homelab_autoscaler.slot.requests import why_unreadable
+from homelab_autoscaler.slot.requests import StoredRequests, why_unreadable
 from homelab_autoscaler.ups.shedding import claim_to_shed
 
 if TYPE_CHECKING:
@@ -53,6 +53,7 @@ def sync_claim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResu
         return result
     if request is None or is_adopted:  # The claim follows from the stored adoption.
         adopted = replace(snapshot.stored_requests, adopted=True)
+        adopted = adopted.with_ended(StoredRequests.read(snapshot.slot), snapshot.now)
         patch_slot_records(deps.client, deps.recorder, snapshot.slot, adopted.changes_to(snapshot.slot))
         return stop_and_requeue(deps, snapshot)
     due_at = claim_due_at(inputs)

@@ -110,7 +110,7 @@ def copy_waits_to_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, re
 
 def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResult) -> StepResult:
     """Write the slot's phase and conditions: those that the steps put in `result`, and those computed here."""
-    slot, freeze = snapshot.slot, snapshot.clock_freeze
+    slot = snapshot.slot
     states = (
         conditions.autoscaler_condition(snapshot),
         conditions.exhausted_condition(snapshot, deps.settings),
@@ -133,7 +133,6 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
         capacity_mismatch_condition(snapshot),
         blocked_condition(snapshot),
         boot_failed_condition(snapshot),
-        new_condition(SlotCondition.NEEDS_HUMAN, True, freeze.cause, freeze.message) if freeze else None,
     )
     for warning in filter(None, warnings):
         publish_if_changed(deps, snapshot, warning, reason=warning.type)

@@ -16,6 +16,7 @@ from homelab_autoscaler.lifecycle.rules.conditions import STILL_REQUESTED
 from homelab_autoscaler.lifecycle.rules.mass_failure import detect_mass_failure
 from homelab_autoscaler.lifecycle.rules.next_claim import describe_next_claim, find_next_request
 from homelab_autoscaler.lifecycle.rules.standalone import LEFT_ON, NO_SHUTDOWN, why_left_on
+from homelab_autoscaler.runtime import wait_start
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.machine_addresses import find_node_at_address
 from homelab_autoscaler.slot.power_off_command import Failure
@@ -98,11 +99,12 @@ def never_used(inputs: GuardInput) -> Blocked | None:
         return None  # The owner has just powered the machine on, so it must not accept pods in the meantime.
     # The wait starts again when the operator restarts or the slot or its Group is created.
     creation_times = (obj.metadata.creation_timestamp for obj in (snapshot.slot, snapshot.group))
-    wait_start = max(
+    start = max(
         (at for at in (inputs.operator.started_at, *creation_times) if at and not is_far_ahead(at, snapshot.now)),
         default=None,
     )
-    until = wait_start + timedelta(seconds=inputs.settings.never_used_wait) if wait_start else snapshot.now
+    length = timedelta(seconds=inputs.settings.never_used_wait)
+    until = wait_start(start, snapshot.clock_jump, within=length) + length if start else snapshot.now
     message = (
         f"the machine is on but was never requested, so it will be powered off at {format_time(until)}. To keep it "
         f"on, run `homelab-autoscaler on {snapshot.slot.name}`"

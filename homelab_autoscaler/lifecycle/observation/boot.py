@@ -55,11 +55,11 @@ def current_records(objects: SlotObjects, *, has_resumed: bool = False) -> Recor
     elif is_running and (has_resumed or boot.since is None or _is_new_boot(objects, boot, command)):
         boot, command = _new_boot(objects, boot, command)
     if command.may_take_effect:
-        command = replace(command, at=min(command.at or now, now))
+        command = replace(command, at=command.at or now)
     elif objects.power is PowerState.ON:
         boot = boot.without_startup()  # The machine was only disconnected or asleep.
     has_owner = boot.has_owner or (objects.is_reclaimable and (is_running or bool(boot.claim_uid)))
-    boot = replace(boot, since=boot.since and min(boot.since, now), has_owner=has_owner)
+    boot = replace(boot, has_owner=has_owner)
     return Records(replace(boot, manual=boot.manual and not _is_manual_boot_ended(objects, boot)), command)
 
 

@@ -27,9 +27,10 @@ from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.depends_on import HostRecord
 from homelab_autoscaler.slot.device_conflicts import creation_order
 from homelab_autoscaler.slot.freeze import GROUP_MISSING, ActiveFreeze, FreezeCause, find_active_freeze
-from homelab_autoscaler.slot.future_times import TOLERANCE, is_far_ahead
+from homelab_autoscaler.slot.future_times import SETTLE_TIME, is_far_ahead
 from homelab_autoscaler.slot.leftovers import describe_leftover
 from homelab_autoscaler.slot.power_cut import PowerCut, find_power_cut, unclaimed_since_resume
+from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 from homelab_autoscaler.slot.power_test import find_active_test
 from homelab_autoscaler.slot.reclaim_request import (
     is_reclaimable,
@@ -45,6 +46,7 @@ if TYPE_CHECKING:
 
     from homelab_api.core import CoreNode, Job, NodeCondition
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
+    from homelab_autoscaler.runtime import ClockJump
     from homelab_autoscaler.slot.reclaim_request import ReclaimRequest
 
 
@@ -66,6 +68,7 @@ class SlotObjects:
         schedules: The ScheduledMachines that refer to the slot.
         awaits_probe: `status.probe` is not the latest result of this process, for example after a restart.
         dependent_names: The other slots that list this slot in `spec.dependsOn`.
+        clock_jump: The latest large jump of the cluster's clock that this process has seen.
     """
 
     slot: Node
@@ -81,6 +84,7 @@ class SlotObjects:
     schedules: tuple[ScheduledMachine, ...] = ()
     awaits_probe: bool = False
     dependent_names: tuple[str, ...] = ()
+    clock_jump: ClockJump | None = None
 
     # The slot, its claims and its pool
 
@@ -143,20 +147,26 @@ class SlotObjects:
 
     @cached_property
     def clock_freeze(self) -> ActiveFreeze | None:
-        """The freeze that applies while the machine's last event is in the future, for example after a clock reset."""
-        slot, last = self.slot, self.slot.status.last_claim
-        times = [obj.metadata.creation_timestamp for obj in (*self.claims, *self.jobs)]
-        times += [entry.last_transition_time for claim in self.claims for entry in claim.status.conditions]
+        """The freeze that applies while the clock is in doubt. It ends by itself. See docs/design/clocks.md."""
+        slot, last, jump = self.slot, self.slot.status.last_claim, self.clock_jump
+        times = [entry.last_transition_time for claim in self.claims for entry in claim.status.conditions]
+        times += [claim.status.started_at for claim in self.claims]
         times += [last.finished_at if last else None, Boot.read(slot).since]
+        times += [PowerOffCommand.read(slot).at, self.activity.answered_at]
         latest = max(filter(None, times), default=self.now)
-        if not is_far_ahead(latest, self.now):
+        if is_far_ahead(latest, self.now):
+            message = (
+                f"machine {slot.name} is frozen for about two minutes, because its last event is at "
+                f"{format_time(latest)}, which is in the future"
+            )
+            return ActiveFreeze(FreezeCause.TIME_IN_FUTURE, message)
+        if jump is None or self.now >= jump.after + SETTLE_TIME:
             return None
         message = (
-            f"machine {slot.name} is frozen, because its last event is at {format_time(latest)}, which is in the "
-            "future. If the cluster's clock is correct, create the slot again with "
-            "`kubectl replace --force -f SLOT_MANIFEST`. That ends its claims, so a running machine may then power off"
+            f"machine {slot.name} is frozen for two minutes, because the cluster's clock has jumped from "
+            f"{format_time(jump.before)} to {format_time(jump.after)}"
         )
-        return ActiveFreeze(FreezeCause.TIME_IN_FUTURE, message, until=latest - TOLERANCE)
+        return ActiveFreeze(FreezeCause.CLOCK_CHANGED, message, jump.after + SETTLE_TIME, min(jump.before, jump.after))
 
     @cached_property
     def keep_off(self) -> Off | None:

@@ -19,7 +19,7 @@ from homelab_autoscaler.lifecycle.observation.slot_objects import recorded_node_
 from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.phase.observation import Heartbeat
-from homelab_autoscaler.runtime import KindNotServedError, get_or_none
+from homelab_autoscaler.runtime import KindNotServedError, get_or_none, last_jump
 from homelab_autoscaler.slot.depends_on import INDEX_HOST, find_dependents
 from homelab_autoscaler.slot.job_identity import job_slot_name
 
@@ -173,6 +173,7 @@ class CachedSnapshotReader:
             jobs=tuple(self._jobs.by_index(INDEX_SLOT, f"{namespace}/{name}")),
             heartbeat=read_heartbeat(self._heartbeats, claim, node),
             now=self._clock.now(),
+            clock_jump=last_jump(self._clock),
             power_off_wait=self._power_off_wait,
             identity=self.identity_checker.check(slot, node),
             schedules=tuple(self._schedules.by_index(INDEX_SCHEDULED_SLOT, f"{namespace}/{name}")),
@@ -236,6 +237,7 @@ class UncachedSnapshotReader:
             heartbeat=read_heartbeat(self._heartbeats, claim, node),
             reclaim=get_or_none(self._client, NodeReclaim, name, namespace),
             now=self._clock.now(),
+            clock_jump=last_jump(self._clock),
             power_off_wait=self._power_off_wait,
             identity=self.identity_checker.check(slot, node),
             schedules=schedules,

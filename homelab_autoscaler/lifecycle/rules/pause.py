@@ -26,6 +26,7 @@ from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT, boot_window, is_
 from homelab_autoscaler.lifecycle.rules.earlier_boot import was_superseded_during_boot
 from homelab_autoscaler.phase import has_foreign_cordon, has_lasting_cordon
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.paused_timers import NodeWait, PausedTimers
 from homelab_autoscaler.slot.requests import why_unreadable
 
@@ -109,8 +110,9 @@ def updated_claim_pause(snapshot: SlotSnapshot, claim: NodeClaim, settings: Sett
     pause = pause or recorded
     if pause is None:
         return None
-    if wait is not None and found_machine_running(snapshot) and pause.remaining_startup_time is not None:
-        # If the machine does not come back, a whole startup follows.
+    # If a running machine does not come back, a whole startup follows. A deadline from a wrong clock says nothing.
+    needs_whole_window = (wait is not None and found_machine_running(snapshot)) or _is_from_future(claim, now)
+    if needs_whole_window and pause.remaining_startup_time is not None:
         pause = replace(pause, remaining_startup_time=window)
     pause = replace(pause, node_wait=wait)
     return pause if pause != recorded else None
@@ -123,7 +125,8 @@ def _new_pause(
     previous = PausedTimers.read(claim)
     previous_end = previous.until if previous else None
     # The time before the claim's creation and the previous pause must not count.
-    paused_at = max(filter(None, (began or now, claim.metadata.creation_timestamp, previous_end)))
+    created_at = None if _is_from_future(claim, now) else claim.metadata.creation_timestamp
+    paused_at = max(filter(None, (began or now, created_at, previous_end)))
     if until is not None and paused_at >= until:
         return None
     deadline = claim.spec.deadline_at if claim.is_starting_up else None
@@ -132,6 +135,10 @@ def _new_pause(
     if began is None:
         return PausedTimers(until, max(deadline - paused_at, _MIN_REMAINING))
     return PausedTimers(until, deadline - paused_at) if paused_at < deadline else None
+
+
+def _is_from_future(claim: NodeClaim, now: datetime) -> bool:
+    return is_far_ahead(claim.metadata.creation_timestamp, now)
 
 
 def _current_wait(snapshot: SlotSnapshot, claim: NodeClaim, window: timedelta) -> NodeWait | None:

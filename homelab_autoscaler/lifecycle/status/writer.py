@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from homelab_api.meta import Condition, JsonObject
-    from homelab_api.v2alpha1 import Node, RequestStatus
+    from homelab_api.v2alpha1 import Node, RequestStatus, SlotStatus
     from homelab_api.v2alpha1.request import PowerOffDelay
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.lifecycle.status.metering import Metering
@@ -110,6 +110,11 @@ class SlotStatusWriter:
         if conditions != slot.status.conditions:
             status = {"conditions": [entry.to_json() for entry in conditions]}
             self._client.patch_status(slot, status, resource_version=slot.metadata.resource_version)
+
+    def replace_times(self, slot: Node, corrected: SlotStatus) -> None:
+        """Write a copy of the slot's status that differs only in its times. Nothing is written if it is equal."""
+        if corrected != slot.status:
+            self._client.patch_status(slot, corrected.to_json(), resource_version=slot.metadata.resource_version)
 
     def _describe(
         self, snapshot: SlotSnapshot, changes: Iterable[Condition], drop: Sequence[str] = ()

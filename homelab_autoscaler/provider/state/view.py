@@ -91,6 +91,7 @@ class GroupView:
         by_id: The instances by ID.
         free: The slots that can be claimed now, in order of preference.
         unavailable: Why a slot is not free, by slot name. Slots whose machine is already requested are left out.
+        now: When the view was built.
         freeze: The freeze that currently stops power operations, if any.
         just_failed: How many free slots are left out of `max_size`, so that the autoscaler tries another group.
     """
@@ -104,6 +105,7 @@ class GroupView:
     by_id: Mapping[str, Instance]
     free: Sequence[Node]
     unavailable: Mapping[str, str]
+    now: datetime
     freeze: ActiveFreeze | None = None
     just_failed: int = 0
 
@@ -215,6 +217,7 @@ def build_view(
         by_id=instances,
         free=sorted(free, key=lambda slot: ranks[slot.name]),
         unavailable=unavailable,
+        now=now,
         freeze=freeze,
         just_failed=just_failed,
     )

@@ -20,6 +20,8 @@ from homelab_autoscaler.slot.requests import StoredRequests, why_unreadable
 from homelab_autoscaler.web.auth.tokens import ClusterUser
 
 if TYPE_CHECKING:
+    from datetime import datetime
+
     from homelab_api.meta import JsonObject, KubeObject
     from homelab_autoscaler.actions.access import Action
     from homelab_autoscaler.runtime import Client
@@ -37,10 +39,10 @@ class DelegatedUser(ClusterUser):
     def __init__(self, cluster: ClusterAccess, namespace: str, subject: JsonObject) -> None:
         super().__init__(cluster, subject, partial(delegated_client, cluster, namespace, subject))
 
-    def may(self, action: Action, target: KubeObject) -> bool:
+    def may(self, action: Action, target: KubeObject, now: datetime) -> bool:
         """Return whether both the user and the ServiceAccount have the permissions for an action."""
-        needed = {(access.verb, access.group, access.resource) for access in required_access(action, target)}
-        return needed <= _GRANTED and super().may(action, target)
+        needed = {(access.verb, access.group, access.resource) for access in required_access(action, target, now)}
+        return needed <= _GRANTED and super().may(action, target, now)
 
 
 def delegated_client(cluster: ClusterAccess, namespace: str, subject: JsonObject) -> Client:

@@ -14,7 +14,7 @@ from homelab_autoscaler.runtime.recorder.correlator import LruTable
 
 if TYPE_CHECKING:
     from contextlib import AbstractContextManager
-    from datetime import tzinfo
+    from datetime import datetime, tzinfo
 
     from homelab_api.meta import JsonObject, KubeObject
     from homelab_autoscaler.actions.access import Action
@@ -49,12 +49,12 @@ class User:
         """Return whether the web UI may show the objects of a namespace. An empty name means all namespaces."""
         return True
 
-    def may(self, action: Action, target: KubeObject) -> bool:
+    def may(self, action: Action, target: KubeObject, now: datetime) -> bool:
         """Return whether to offer an action. This enforces nothing, because each request of `actor` is authorized."""
         # A permission for all names covers every machine with one review.
         return all(
             self._is_allowed(replace(access, name="")) or self._is_allowed(access)
-            for access in required_access(action, target)
+            for access in required_access(action, target, now)
         )
 
     def may_list_pods(self, namespace: str) -> bool:

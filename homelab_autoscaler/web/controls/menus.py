@@ -68,7 +68,7 @@ def build_menu(user: User, target: Target, back: str = "") -> Menu | None:
         for control in CONTROLS
         if isinstance(one, control.target)
         and isinstance(offer := control.offer(one), Offer)
-        and user.may(control.action, one.obj)
+        and user.may(control.action, one.obj, one.at)
     )
     return Menu(target.obj.name, sections) if sections else None
 

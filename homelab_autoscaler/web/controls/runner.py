@@ -148,9 +148,9 @@ class ActionRunner:
         The first check uses the cached target, so that a user without permission cannot cause these reads.
         """
         user, control = call.user, call.control
-        if user.may(control.action, cached.obj):
+        if user.may(control.action, cached.obj, cached.at):
             target = cached.read_again(self._source.client)
-            if user.may(control.action, target.obj):
+            if user.may(control.action, target.obj, target.at):
                 return target
         denial = (
             f'User "{user.name}" may not use the action "{control.action}" on {cached.noun} {call.name}. Ask an '

@@ -150,7 +150,9 @@ def _offer_return(machine: MachineTarget) -> Offer | NotOffered:
 
 
 def _return(actor: Actor, user: User, machine: MachineTarget, _: ActionBody) -> Outcome:
-    forbidden = [schedule for schedule in machine.objects.schedules if not user.may(Action.FOLLOW, schedule)]
+    forbidden = [
+        schedule for schedule in machine.objects.schedules if not user.may(Action.FOLLOW, schedule, machine.at)
+    ]
     outcome = reclaims.return_machine(actor, machine.obj, keep_disabled=bool(forbidden))
     for schedule in forbidden:
         if ANNOTATION_RECLAIM_DISABLED in schedule.metadata.annotations:

@@ -134,8 +134,8 @@ class MachineTarget:
 
     @property
     def stored(self) -> StoredRequests:
-        """The slot's stored requests."""
-        return StoredRequests.read(self.obj)
+        """The slot's stored requests that have not ended."""
+        return StoredRequests.read(self.obj).without_ended(self.at)
 
     @property
     def would_auto_drain(self) -> bool:

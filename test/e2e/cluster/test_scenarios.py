@@ -1,6 +1,5 @@
 """End-to-end scenarios for an installation in any test environment, ordered to minimize waiting."""
 
-import json
 from datetime import UTC, datetime, timedelta
 
 import asyncssh
@@ -498,19 +497,17 @@ def test_agent_daemonset_reclaims_a_machine_when_its_owner_starts_a_program(
     cluster.patch(f"{SLOTS}/{machine.name}", {"metadata": {"annotations": {names.ANNOTATION_RETURN_UNTIL: None}}})
 
 
-def test_replacing_a_slot_ends_the_freeze_for_a_future_time(pool, cluster, machines):
+def test_machine_recovers_from_a_time_in_the_future(pool, cluster, machines):
     machine, _ = machines
     pool.define(machine)
     pool.create_claim(machine)
     pool.until_ready(machine)
-    last_claim = {"name": "old", "phase": "completed", "finishedAt": format_time(datetime.now(UTC) + timedelta(365))}
+    future = format_time(datetime.now(UTC) + timedelta(365))
+    last_claim = {"name": "old", "phase": "completed", "finishedAt": future}
     cluster.patch(f"{SLOTS}/{machine.name}/status", {"status": {"lastClaim": last_claim}})
-    cluster.until("the machine is frozen", lambda: condition_is(pool.slot(machine), "NeedsHuman", "True"))
-    cluster.patch(f"{GROUPS}/{GROUP}", {"spec": {"adoptRunningMachines": True}})
 
-    cluster.kubectl("replace", IN_POOLS, "--force", "-f", "-", stdin=json.dumps(pool.slot_body(machine)))
+    cluster.until("the time is corrected", lambda: pool.slot(machine)["status"]["lastClaim"]["finishedAt"] < future)
 
-    assert pool.until_ready(machine)["spec"]["request"]["call"] == "Adopt"
     assert pool.commands(machine) == ["on"]
     pool.delete_claim(machine)
     pool.until_off(machine)

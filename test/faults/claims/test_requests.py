@@ -68,7 +68,7 @@ def sources(cluster):
 
 
 def stored(cluster):
-    return StoredRequests.read(cluster.slot())
+    return StoredRequests.read(cluster.slot()).without_ended(cluster.time.now())
 
 
 def wait_until_ready(cluster, within=90):

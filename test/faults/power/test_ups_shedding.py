@@ -68,7 +68,7 @@ def protect_pod(cluster):
 
 
 def has_record(cluster):
-    return StoredRequests.read(cluster.slot()).has_requests
+    return StoredRequests.read(cluster.slot()).without_ended(cluster.time.now()).has_requests
 
 
 def unclaim(cluster):

@@ -134,7 +134,7 @@ def test_failed_claim_is_followed_by_no_other_after_its_request_has_expired(clus
     commands = cluster.commands()
     cluster.run(2400)
     assert (cluster.commands(), set(commands)) == (commands, {"on"})
-    assert not StoredRequests.read(cluster.slot()).has_requests
+    assert not StoredRequests.read(cluster.slot()).without_ended(cluster.time.now()).has_requests
 
 
 def test_few_failed_attempts_change_nothing(cluster):

@@ -38,7 +38,12 @@ class MetricsProbe:
         self.registry.register(
             FleetCollector(
                 lambda: FleetSnapshot(
-                    groups.list(), slots.list(), claims.list(), nodes=nodes.list(), schedules=schedules.list()
+                    groups.list(),
+                    slots.list(),
+                    claims.list(),
+                    nodes=nodes.list(),
+                    schedules=schedules.list(),
+                    at=operator.clock.now(),
                 )
             )
         )

@@ -316,7 +316,6 @@ KEPT = {
         "spec.minSize",
     ),
     "earlier release": ([released("other", 1)], "released first"),
-    "timer in the future": ([claim("m", idle_minutes=-600)], f"released at {ago(-10)}"),
 }
 
 

@@ -195,9 +195,9 @@ def test_slot_that_was_never_shut_down_has_no_command():
     assert not records(OLD_BOOT, node=node()).command.may_take_effect
 
 
-def test_stored_times_in_the_future_count_from_now():
+def test_stored_times_in_the_future_are_kept_because_the_clock_may_be_behind():
     found = records(replace(OLD_BOOT, since=make.at(YEAR)), command(at=YEAR), node=node())
-    assert (found.boot.since, found.command.at) == (NOW, NOW)
+    assert (found.boot.since, found.command.at) == (make.at(YEAR), make.at(YEAR))
 
 
 def test_owner_keeps_a_boot_although_the_claim_of_the_previous_boot_completes_after_it():

@@ -6,7 +6,7 @@ from email.utils import format_datetime
 import pytest
 from runtime_helpers import FakeClock
 
-from homelab_autoscaler.runtime.server_clock import TOLERANCE, ServerClock
+from homelab_autoscaler.runtime.server_clock import TOLERANCE, ClockJump, ServerClock, wait_start
 
 NOON = datetime(2026, 3, 4, 12, tzinfo=UTC)
 
@@ -95,3 +95,30 @@ def test_invalid_date_header_is_ignored(base, clock, text):
 def test_sleep_uses_the_local_clock(base, clock):
     assert not clock.sleep(0)
     assert base.waiters == 0
+
+
+def test_only_a_large_change_after_the_first_response_is_a_jump(base, clock):
+    first = NOON + timedelta(days=1)
+    second, third = first + timedelta(minutes=4), first + timedelta(hours=1)
+    for at in (first, second):
+        clock.observe_date(date(at), base.monotonic())
+    assert clock.last_jump is None
+    clock.observe_date(date(third), base.monotonic())
+    assert clock.last_jump == ClockJump(second, third)
+
+
+@pytest.mark.parametrize(
+    ("start", "jump", "expected"),
+    [
+        (-5, (0, 60), 60),
+        (-15, (0, 60), -15),  # The wait had already ended.
+        (61, (0, 60), 61),
+        (-5, (0, -60), -5),
+        (-5, (0, 60, -2), -5),  # It began before the clock was set back.
+    ],
+)
+def test_wait_starts_again_only_if_the_jump_has_cut_it_short(start, jump, expected):
+    def at(minutes):
+        return NOON + timedelta(minutes=minutes)
+
+    assert wait_start(at(start), ClockJump(*map(at, jump)), within=timedelta(minutes=10)) == at(expected)
