@@ -272,7 +272,7 @@ clusterAPI:
   workloadClusters:
     # Drain, taint and reclaim nodes in other clusters. Allows the operator to read their kubeconfig Secrets.
     enabled: false
-    # Names of the kubeconfig Secrets that the operator can read. Empty allows all Secrets in all namespaces.
+    # Names of the kubeconfig Secrets that the operator can read, in any namespace. Empty allows none.
     secretNames: []
 
 certManager:

@@ -6,7 +6,7 @@ from chart.template import Block, ExtraEntries, InAction, Inline
 from homelab_api.names import DEFAULT_NAMESPACE, LABEL_MANAGER
 from homelab_autoscaler.cli.manager.prometheus import CREDENTIALS_DIR
 from homelab_autoscaler.demand.trigger import DEFAULT_PRIORITY_CUTOFF
-from homelab_autoscaler.install.permissions import HOME_ASSISTANT_ACCOUNT, WEB_UI_SERVICE
+from homelab_autoscaler.install.permissions import HOME_ASSISTANT_ACCOUNT, NO_SECRET, WEB_UI_SERVICE
 from homelab_autoscaler.install.policies.operator import CLUSTER_API_POLICY
 from homelab_autoscaler.install.policies.operator_jobs import JOBS_POLICY
 from homelab_autoscaler.install.policies.operator_nodes import NODES_POLICY
@@ -179,7 +179,7 @@ SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
         "spec variables 0 expression": _cel_list("clusterAPI.namespaces")
     },
     ("ClusterRole", f"{MANAGER}-kubeconfigs"): {
-        "rules 0 resourceNames": Block(".Values.clusterAPI.workloadClusters.secretNames")
+        "rules 0 resourceNames": Block(f'default (list "{NO_SECRET}") .Values.clusterAPI.workloadClusters.secretNames')
     },
     # The operator and `doctor` look it up by this fixed name.
     ("ValidatingWebhookConfiguration", MANAGER): {"metadata name": MANAGER},

@@ -337,7 +337,7 @@ VALUES = (
     ChartValue(
         "clusterAPI.workloadClusters.secretNames",
         [],
-        "Names of the kubeconfig Secrets that the operator can read. Empty allows all Secrets in all namespaces.",
+        "Names of the kubeconfig Secrets that the operator can read, in any namespace. Empty allows none.",
         {"items": {"type": "string", "minLength": 1}, "uniqueItems": True},
     ),
     ChartValue(

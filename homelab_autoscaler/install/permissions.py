@@ -365,10 +365,12 @@ The kinds of the installed Cluster API providers are not known in advance, so th
 infrastructure API groups use a wildcard.
 """
 
+NO_SECRET: Final = "NO_SECRET"  # noqa: S105 - not a password
+"""A name that no Secret can have. In RBAC, an empty `resourceNames` would allow every Secret."""
 KUBECONFIG_PERMISSIONS: Final = (
-    Permission(PermissionScope.CLUSTER, "", "secrets", ("get",), "the kubeconfigs of workload clusters"),
+    Permission(PermissionScope.CLUSTER, "", "secrets", ("get",), "the kubeconfigs of workload clusters", (NO_SECRET,)),
 )
-"""Needed to reach workload clusters. The Kustomize component `workload-clusters` grants it."""
+"""Needed to reach workload clusters. The Kustomize component `workload-clusters` grants it. Users set the names."""
 
 WORKLOAD_CLUSTER_PERMISSIONS: Final = (
     Permission(

@@ -13,7 +13,7 @@ from installed.helm import CHART
 
 from homelab_api.names import LABEL_MANAGER
 from homelab_autoscaler import package_version
-from homelab_autoscaler.install.permissions import HOME_ASSISTANT_ACCOUNT, WEB_ACCOUNT, WEB_UI_SERVICE
+from homelab_autoscaler.install.permissions import HOME_ASSISTANT_ACCOUNT, NO_SECRET, WEB_ACCOUNT, WEB_UI_SERVICE
 from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_objects
 from homelab_autoscaler.install.roles import AUTOSCALER, MANAGER, POOLS_NAMESPACE, InstallNamespaces
 
@@ -222,6 +222,7 @@ def test_kubeconfig_secrets_can_be_read_only_as_the_values_allow(render):
     rule = {"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"], "resourceNames": ["home"]}
     assert manifests[role]["rules"] == [rule]
     assert ("ValidatingAdmissionPolicyBinding", None, f"{MANAGER}-kubeconfigs") in manifests
+    assert objects(*render(enabled, values[0]))[role]["rules"] == [rule | {"resourceNames": [NO_SECRET]}]
 
 
 def test_admission_policies_for_privileged_namespace_survive_uninstall(render):

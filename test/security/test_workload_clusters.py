@@ -14,16 +14,20 @@ import yaml
 from capi.backend_harness import capi_cluster_body, scheduled_machine_body
 from capi.servers import Relay
 from capi.workload import kubeconfig
+from doc_snippets import code_blocks
 from harness.cluster import TIME_FACTOR
 from harness.real_apiserver import real_assets
 from harness.schedule import ALWAYS_CLOSED
-from installed.cluster import ROOT, kubectl
+from installed.cluster import OPERATOR_NAMESPACE, ROOT, kubectl
+from runtime_helpers import eventually
 
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import GROUP
+from homelab_autoscaler.install.permissions import NO_SECRET
 from homelab_autoscaler.install.policies.kubeconfigs import kubeconfigs_policy
 from homelab_autoscaler.install.policies.operator import cluster_api_policy
 from homelab_autoscaler.install.roles import (
+    MANAGER,
     POOLS_NAMESPACE,
     REMOTE_MANAGER,
     InstallNamespaces,
@@ -42,6 +46,7 @@ from kube_sandbox.testing.quick import QUICK_CLUSTER
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(600)]
 
+OPERATOR = f"system:serviceaccount:{OPERATOR_NAMESPACE}:{MANAGER}"
 NAMESPACE = "fleet"
 NAME = "far"
 """The name of the ScheduledMachine, of its node, and of an unrelated node in the management cluster."""
@@ -62,6 +67,29 @@ def components(cluster):
     yield
     cluster.kubectl("delete", "-f", "-", stdin=yaml.dump_all(added, Dumper=yaml.CSafeDumper))
     cluster.wait_for_policies()
+
+
+def allow_documented_secret(cluster):
+    """Apply the guide's Kustomize patch."""
+    overlay = yaml.safe_load(code_blocks("integrations/workload-clusters.md", "yaml")[1])
+    (patch,) = overlay["patches"]
+    cluster.kubectl("patch", "clusterrole", patch["target"]["name"], "--type=json", f"--patch={patch['patch']}")
+
+
+@pytest.mark.usefixtures("components")
+def test_operator_can_read_only_the_listed_secrets(cluster):
+    secrets, operator = "/api/v1/namespaces/default/secrets", cluster.actor(OPERATOR).api
+
+    def readable():
+        candidates = ("home-kubeconfig", "other")
+        return [name for name in candidates if operator.request("GET", f"{secrets}/{name}").status != 403]
+
+    assert readable() == []
+    refused = cluster.kubectl("create", "secret", "generic", NO_SECRET, check=False)
+    assert "is invalid" in refused.stderr
+    allow_documented_secret(cluster)
+    eventually(readable)
+    assert readable() == ["home-kubeconfig"]
 
 
 @pytest.mark.usefixtures("webhook_down", "components")
@@ -196,6 +224,7 @@ def clusters(cluster, components):
         admin.create(f"/api/v1/namespaces/{NAMESPACE}/secrets", {"metadata": {"name": "home-kubeconfig"}})
         body = {"apiVersion": capi.kinds.cluster.api_version, "kind": "Cluster", **capi_cluster_body(capi.kinds)}
         admin.create(resources.path(capi.kinds.cluster, NAMESPACE), body)
+        allow_documented_secret(cluster)
         stack.callback(cluster.stop_operator)
         cluster.start_operator("--cluster-api", "--workload-clusters")
         yield TwoClusters(cluster, workload, relay, capi.kinds)

@@ -1,5 +1,5 @@
 # Lets the operator manage the nodes of Cluster API machines in other clusters. Requires the component cluster-api.
-# The operator can then read every Secret whose name it knows. To restrict that, add `resourceNames` to the ClusterRole,
+# The operator can read no Secret until you replace `resourceNames` of the ClusterRole homelab-autoscaler-kubeconfigs,
 # as docs/integrations/workload-clusters.md shows.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component

@@ -12,6 +12,8 @@ rules:
   - ''
   resources:
   - secrets
+  resourceNames:
+  - NO_SECRET
   verbs:
   - get
 ---

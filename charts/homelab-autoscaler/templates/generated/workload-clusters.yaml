@@ -14,14 +14,14 @@ metadata:
 rules:
   - apiGroups:
       - ''
+    {{- with default (list "NO_SECRET") .Values.clusterAPI.workloadClusters.secretNames }}
+    resourceNames:
+      {{- toYaml . | nindent 6 }}
+    {{- end }}
     resources:
       - secrets
     verbs:
       - get
-    {{- with .Values.clusterAPI.workloadClusters.secretNames }}
-    resourceNames:
-      {{- toYaml . | nindent 6 }}
-    {{- end }}
 {{- end }}
 {{- end }}
 {{- if .Values.clusterAPI.workloadClusters.enabled }}

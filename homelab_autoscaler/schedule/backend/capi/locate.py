@@ -36,6 +36,10 @@ _ENABLE_HINT: Final = (
     "Set the Helm value clusterAPI.workloadClusters.enabled=true, or add the Kustomize component "
     "config/components/workload-clusters"
 )
+_ALLOWLIST: Final = (
+    "the Helm value clusterAPI.workloadClusters.secretNames, or with Kustomize to resourceNames of the ClusterRole "
+    "homelab-autoscaler-kubeconfigs"
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -128,10 +132,7 @@ class NodeLocator:
         if found is None or self._has_management_node(found[1].values()):
             location = NodeLocation(usable_cluster=self._management)
             if self._workloads is not None:
-                hint = (
-                    f'Check that Secret "{kubeconfig_ref(machine).name}" exists, and add it to the Helm value '
-                    "clusterAPI.workloadClusters.secretNames"
-                )
+                hint = f'Check that Secret "{kubeconfig_ref(machine).name}" exists, and add it to {_ALLOWLIST}'
                 location = replace(location, kubeconfig_hint=hint)
             nodes = {name: node for name in names if (node := self._management.get_node(name)) is not None}
         else:
@@ -208,5 +209,5 @@ def _to_cluster_error(ref: KubeconfigSecretRef, error: ApiError | KubeconfigErro
         cause = "it does not exist in this namespace. Create it, or name another one in spec.kubeconfigSecretRef"
     else:
         reason = MachineReason.KUBECONFIG_FORBIDDEN
-        cause = "the operator may not read it. Add it to the Helm value clusterAPI.workloadClusters.secretNames"
+        cause = f"the operator may not read it. Add it to {_ALLOWLIST}"
     return ClusterUnusableError(reason, f'cannot use the kubeconfig in Secret "{ref.name}": {cause}')
