@@ -5,6 +5,10 @@ class ActionError(Exception):
     """An action was rejected. The message tells the user why."""
 
 
+class MachineSkippedError(ActionError):
+    """A command for a pool has left a machine's mode unchanged."""
+
+
 class InvalidInputError(ActionError):
     """A value that the user entered is invalid, so nothing was changed. `field` is the flag or field, or ""."""
 

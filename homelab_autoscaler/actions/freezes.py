@@ -3,6 +3,7 @@
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.lookup import find_pool
@@ -26,6 +27,14 @@ def freeze(actor: Actor, group: Group, until: datetime, reason: str = "") -> Out
     )
 
 
+def freeze_at_least(actor: Actor, group: Group, until: datetime, reason: str = "") -> Outcome:
+    """Like `freeze`, but keep an earlier freeze that lasts longer."""
+    current = Freeze.read(group)
+    if current is None or not current.is_active(until):
+        return freeze(actor, group, until, reason)
+    return Outcome([f'pool "{group.name}" stays {_describe(actor, current)}. To shorten that, name the pool'])
+
+
 def unfreeze(actor: Actor, group: Group) -> Outcome:
     """End the pool's freeze now, if a user has frozen it."""
     current = Freeze.read(group)
@@ -38,7 +47,12 @@ def unfreeze(actor: Actor, group: Group) -> Outcome:
         # Set the end time to now instead of removing the annotation. An operator that was down during the freeze needs
         # that time to extend the claims' deadlines.
         _set_freeze_annotation(actor.client, group, replace(current, until=now).serialize())
-    return Outcome([f'pool "{group.name}" unfrozen'])
+    return Outcome([f'pool "{group.name}" unfrozen. Before, it was {_describe(actor, current)}'])
+
+
+def _describe(actor: Actor, current: Freeze) -> str:
+    end = actor.format_time(current.until) if current.until else "further notice"
+    return f"frozen until {end}: {sanitize_message(current.reason)}" if current.reason else f"frozen until {end}"
 
 
 def frozen_pool_warning(actor: Actor, slot: Node, expires_at: datetime | None = None) -> str:

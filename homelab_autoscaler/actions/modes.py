@@ -12,6 +12,7 @@ from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.actions.freezes import frozen_pool_warning
 from homelab_autoscaler.actions.lookup import find_closed_schedule, find_pool, unreconciled_slots_warning
+from homelab_autoscaler.actions.pool_modes import check_pool_may_set, pool_setting
 from homelab_autoscaler.actions.reclaims import find_reclaim
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.sources import (
@@ -35,6 +36,7 @@ from homelab_autoscaler.slot.power_cut import find_power_cut, why_claim_rejected
 from homelab_autoscaler.slot.requests import (
     ENDED_SCRIPTS,
     MAX_SCRIPTS,
+    Mode,
     Off,
     On,
     StoredRequests,
@@ -86,13 +88,22 @@ def change_requests(actor: Actor, slot: Node, change: Callable[[Node, StoredRequ
     raise ActionError(f"the requests of {slot.name} keep changing. Try again.")
 
 
-def set_on(actor: Actor, slot: Node, until: datetime | None) -> Outcome:
+def set_on(actor: Actor, slot: Node, until: datetime | None, *, for_pool: bool = False) -> Outcome:
     """Keep the machine on until a time, or for None until its mode is changed. This replaces the earlier mode.
 
     Raises:
         ActionError: A reclaim, a kill switch or a power cut forbids a power-on.
+        MachineSkippedError: The user has named only the pool (`for_pool`), and the mode is *off*.
     """
-    return _set_on(actor, slot, lambda *_: On(until, actor.recorded_name))
+
+    def choose(current: Node, record: StoredRequests) -> On:
+        on = On(until, actor.recorded_name)
+        if not for_pool:
+            return on
+        check_pool_may_set(actor, current, record, Mode.ON)
+        return pool_setting(record.on, on)
+
+    return _set_on(actor, slot, choose)
 
 
 def wake_until(actor: Actor, slot: Node, until: datetime) -> Outcome:
@@ -151,14 +162,19 @@ def check_may_power_on(actor: Actor, slot: Node) -> None:
         raise ActionError(rejection)
 
 
-def set_auto(actor: Actor, slot: Node, *, end_initial_requests: bool = True) -> Outcome:
+def set_auto(actor: Actor, slot: Node, *, end_initial_requests: bool = True, for_pool: bool = False) -> Outcome:
     """Let the machine follow its other requests, and list them.
 
     `end_initial_requests` also ends an adoption and the wait for a power test. Use it only if the user has named this
     machine and not its pool, because an untested machine may never power on again.
+
+    Raises:
+        MachineSkippedError: The user has named only the pool (`for_pool`), and the machine has its own mode.
     """
 
-    def clear(_: Node, record: StoredRequests) -> StoredRequests:
+    def clear(current: Node, record: StoredRequests) -> StoredRequests:
+        if for_pool:
+            check_pool_may_set(actor, current, record, Mode.AUTO)
         record = replace(record, on=None, off=None)
         return replace(record, adopted=False, untested=False) if end_initial_requests else record
 
@@ -194,14 +210,26 @@ def _remaining_requests(actor: Actor, change: Change) -> list[str]:
     return [describe_request(entry, actor.format_time) for entry in entries if entry.source not in overruled]
 
 
-def set_off(actor: Actor, slot: Node, until: datetime | None, *, force: bool = False) -> Outcome:
+def set_off(
+    actor: Actor, slot: Node, until: datetime | None, *, force: bool = False, for_pool: bool = False
+) -> Outcome:
     """Keep the machine off until a time, or for None until its mode is changed. This replaces the earlier mode.
 
     With `force`, the shutdown of the current boot ignores use and mounts, and deletes pods that cannot be evicted.
+
+    Raises:
+        MachineSkippedError: The user has named only the pool (`for_pool`), and the machine has its own *on*.
     """
     now = actor.clock.now().replace(microsecond=0)
     off = Off(until, actor.recorded_name, set_at=now, forced_at=now if force else None)
-    change = change_requests(actor, slot, lambda _, record: replace(record, on=None, off=off))
+
+    def store(current: Node, record: StoredRequests) -> StoredRequests:
+        if for_pool:
+            check_pool_may_set(actor, current, record, Mode.OFF)
+        return replace(record, on=None, off=pool_setting(record.off, off) if for_pool else off)
+
+    change = change_requests(actor, slot, store)
+    until = change.after.off.until if change.after.off else until
     outcome = _report(actor, change, f"off {_describe_end(actor, until)}")
     outcome.messages.append(f"nothing will wake {slot.name} until then, not even a pod or a schedule")
     needs = (entry for entry in change.slot.status.requests if SOURCES.get(entry.source) in {SCHEDULE, WAKE_ON_DEMAND})

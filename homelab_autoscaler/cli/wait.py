@@ -8,7 +8,7 @@ import typer
 from homelab_api.conditions import find_condition
 from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, SlotCondition, SlotPhase
 from homelab_autoscaler.actions.base import Actor, Outcome
-from homelab_autoscaler.actions.errors import ActionError
+from homelab_autoscaler.actions.errors import ActionError, MachineSkippedError
 from homelab_autoscaler.claim.wording import is_failure
 from homelab_autoscaler.cli.errors import CommandError, UsageError, warn
 from homelab_autoscaler.cli.output.status_table import format_age
@@ -139,6 +139,8 @@ def apply_to_each[T: "KubeObject"](
     for target in {target.uid: target for target in targets}.values():
         try:
             goals.append(action(target))
+        except MachineSkippedError as skipped:
+            warn(str(skipped))
         except (ActionError, CommandError) as error:
             failures.append(str(error))
     if timeout is not None and (awaited := list(filter(None, goals))):

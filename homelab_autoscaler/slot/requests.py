@@ -63,6 +63,8 @@ class On(UserRequest):
 
     applied: Text = ""
     """`<slot UID>/<claim UID>` of the NodeClaim with which a user has set it. It ends if a user deletes that claim."""
+    for_pool: Flag = False
+    """It was set with `--pool`. Otherwise, a command for the pool never ends or shortens it."""
 
     def describe(self, format_end: Callable[[datetime], str] = format_time) -> str:
         """Return the words after "the machine is", such as `set to on by alice until further notice`."""
@@ -77,6 +79,8 @@ class Off(UserRequest):
     """When a user set it. It ends the time for which an earlier boot without a claim keeps the machine on."""
     forced_at: Time | None = None
     """When a user ran `off --force`. The operator removes it when that boot has ended."""
+    for_pool: Flag = False
+    """It was set with `--pool`. Otherwise, a command for the pool never ends or shortens it."""
 
     def describe(self, format_end: Callable[[datetime], str] = format_time) -> str:
         """Return the words after "the machine is", such as `set to off by alice until 2026-03-04T18:00:00Z`."""

@@ -66,7 +66,7 @@ def freeze(
     """Freeze pools, so that no machine is powered on, powered off, drained or cordoned.
 
     Requests wait, and the freeze does not count against a boot timeout. A power command that has begun finishes.
-    Owners can still reclaim their machines.
+    Owners can still reclaim their machines. A longer freeze is shortened only if you name its pool.
 
     Examples:
         # Freeze all pools until 18:00
@@ -82,7 +82,8 @@ def freeze(
         end = parse_future_time("--until", until, cluster.clock.now(), MAX_FREEZE_DURATION)
 
         def freeze_pool(group: Group) -> Goal:
-            print_outcome(freezes.freeze(actor, group, end, reason))
+            action = freezes.freeze if pools else freezes.freeze_at_least
+            print_outcome(action(actor, group, end, reason))
             if seconds is None:
                 warn(_describe_running_jobs(group, read_pool_snapshot(cluster.client, group.namespace)))
             return Goal(group, "frozen", partial(_freeze_progress, group))

@@ -10,6 +10,7 @@ import typer
 from homelab_api.meta import parse_duration
 from homelab_api.v2alpha1 import DisplayStatus, Group, Node, SlotCondition, SlotHealth, SlotPhase
 from homelab_autoscaler.actions import modes
+from homelab_autoscaler.actions.errors import MachineSkippedError
 from homelab_autoscaler.actions.times import parse_future_time
 from homelab_autoscaler.claim.sources import ADOPTION, MANUAL, POWER_TEST, current_sources, describe_requester
 from homelab_autoscaler.cli import child_process, script
@@ -61,7 +62,12 @@ MachinesArgument = Annotated[
 ]
 PoolOption = Annotated[
     str | None,
-    typer.Option("--pool", metavar="POOL", help="Act on all machines of this pool.", autocompletion=complete_pools),
+    typer.Option(
+        "--pool",
+        metavar="POOL",
+        help="Act on this pool's machines, but do not end or shorten a mode that was set for a machine by name.",
+        autocompletion=complete_pools,
+    ),
 ]
 ForOption = Annotated[
     str | None, typer.Option("--for", metavar="DURATION", help="Return to auto after this time, for example 2h.")
@@ -86,7 +92,7 @@ def on(
     """Power on machines and keep them on, even if they are idle or outside their schedule.
 
     This replaces the earlier mode. Without --for or --until, it lasts until you run `auto` or `off`. If a machine goes
-    down or a boot fails, the operator tries again.
+    down or a boot fails, the operator tries again. --pool skips all machines that are set to off.
 
     Examples:
         # Power on a machine and wait until it is ready
@@ -105,7 +111,7 @@ def on(
         end = _parse_end(duration, until, cluster.clock.now())
 
         def set_on(slot: Node) -> Goal:
-            outcome = modes.set_on(actor, slot, end)
+            outcome = modes.set_on(actor, slot, end, for_pool=bool(pool))
             print_outcome(outcome)
             assert isinstance(outcome.written, Node)
             return ready_goal(cluster, outcome.written)
@@ -149,7 +155,13 @@ def off(
         end = _parse_end(duration, until, cluster.clock.now())
 
         def set_off(slot: Node) -> Goal:
-            print_outcome(modes.set_off(actor, slot, end, force=force))
+            try:
+                print_outcome(modes.set_off(actor, slot, end, force=force, for_pool=bool(pool)))
+            except MachineSkippedError as skipped:
+                if seconds is None:
+                    raise
+                # After a successful wait, a script may remove the pool's power.
+                raise CommandError(str(skipped)) from skipped
             return machine_goal(slot, "off", partial(_is_off, cluster.clock.now()))
 
         apply_to_each(cluster, slots, set_off, seconds, undo="auto")
@@ -185,7 +197,7 @@ def auto(
     with open_cluster(kubeconfig, context, namespace) as cluster:
 
         def set_auto(slot: Node) -> Goal:
-            print_outcome(modes.set_auto(actor_for(cluster), slot, end_initial_requests=not pool))
+            print_outcome(modes.set_auto(actor_for(cluster), slot, end_initial_requests=not pool, for_pool=bool(pool)))
             return _settled_goal(slot, cluster.clock.now())
 
         apply_to_each(cluster, _find_slots(cluster, machines, pool), set_auto, seconds)

@@ -628,7 +628,7 @@ class TestRequestsThatDoNotWake:
     def test_request_takes_the_drain_back_when_off_ends(self, cluster, untested):
         add_running_machine(cluster, untested=untested)
         block_drain(cluster)
-        run_cli(cluster, "off m")
+        run_cli(cluster, "off --pool pool")
         cluster.until("the drain has begun", lambda: cluster.node().spec.unschedulable)
         run_cli(cluster, "auto --pool pool")  # By name, the command would also end this request.
         wait_until_ready(cluster)

@@ -1,8 +1,10 @@
 """`on`, `off` and `auto` with `--pool`, on virtual time."""
 
 from contextlib import nullcontext
+from datetime import timedelta
 
 import pytest
+from virtual.cli import run_cli
 from virtual.cluster import NAMESPACE
 from virtual.pending_pods import create_pending_pod
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
@@ -43,7 +45,7 @@ def requested(cluster):
 
 
 @pytest.mark.slow
-def test_on_reports_a_reclaimed_machine_and_boots_the_others(cluster, capsys):
+def test_on_skips_off_reports_a_reclaimed_machine_and_boots_the_others(cluster, capsys):
     cluster.apply_group("other")
     add_machines(cluster, "free", "kept", "reclaimed")
     cluster.annotate(cluster.slot("kept"), StoredRequests(off=Off()).to_annotation())
@@ -53,10 +55,62 @@ def test_on_reports_a_reclaimed_machine_and_boots_the_others(cluster, capsys):
     cluster.run(5)
     with pytest.raises(CommandError, match=r"reclaimed cannot be powered on: it is reclaimed"):
         on(pool="pool", wait=True)
-    assert "kept is set to on until you change its mode. Before, it was set to off" in capsys.readouterr().out
-    assert requested(cluster) == {"free": {Call.MANUAL}, "kept": {Call.MANUAL}}
+    assert "skipped kept, because it is set to off" in capsys.readouterr().err
+    assert requested(cluster) == {"free": {Call.MANUAL}}
     auto(pool="pool", wait=True)
-    assert cluster.commands("free") == ["on", "off"]
+    assert (cluster.commands("free"), cluster.commands("kept")) == (["on", "off"], [])
+    assert StoredRequests.read(cluster.slot("kept")).off == Off()
+
+
+@pytest.mark.parametrize(
+    ("script", "mode", "hours"),
+    [
+        ("off m; on --pool pool --for 1h", "off", None),
+        ("off m; off --pool pool --for 1h", "off", None),
+        ("off m; off --pool pool; auto --pool pool", "off", None),
+        ("off m --for 1h; off --pool pool --for 2h; auto --pool pool", "off", 2),
+        ("on m; off --pool pool", "on", None),
+        ("on m --for 2h; on --pool pool --for 1h; auto --pool pool", "on", 2),
+        ("on m --for 1h; on --pool pool --for 2h", "on", 2),
+        ("on --pool pool; on m; auto --pool pool", "on", None),
+        ("off --pool pool; on --pool pool", "off", None),
+        ("off --pool pool; auto --pool pool", "auto", None),
+        ("on --pool pool; off --pool pool --for 1h", "off", 1),
+        ("on --pool pool; on --pool pool --for 1h", "on", 1),
+        ("off m; on m", "on", None),
+    ],
+)
+def test_pool_command_never_ends_or_shortens_a_mode_that_was_set_by_name(cluster, script, mode, hours):
+    add_machines(cluster, "m")
+    for command in script.split("; "):
+        run_cli(cluster, command)
+    now = cluster.clock.now()
+    assert current_mode(cluster.slot(), now) == (mode, hours and now + timedelta(hours=hours))
+
+
+def test_on_applies_after_a_timed_off_has_ended(cluster):
+    add_machines(cluster, "m")
+    off(["m"], duration="5s")
+    cluster.run(5)
+    on(pool="pool")
+    assert current_mode(cluster.slot(), cluster.clock.now()) == ("on", None)
+
+
+def test_off_with_wait_fails_if_a_machine_keeps_its_own_on(cluster):
+    add_machines(cluster, "kept", "other")
+    on(["kept"])
+    with pytest.raises(CommandError, match=r"skipped kept, because it is set to on .* `homelab-autoscaler off kept`"):
+        off(pool="pool", wait=True)
+    assert current_mode(cluster.slot("other"), cluster.clock.now()) == ("off", None)
+
+
+@pytest.mark.parametrize("command", [on, off, auto])
+def test_pool_command_leaves_an_unreadable_mode(cluster, capsys, command):
+    add_machines(cluster, "m")
+    cluster.annotate(cluster.slot(), {StoredRequests.annotation: '{"off":'})
+    command(pool="pool")
+    assert "skipped m" in capsys.readouterr().err
+    assert cluster.slot().metadata.annotations[StoredRequests.annotation] == '{"off":'
 
 
 @pytest.mark.slow

@@ -4,6 +4,7 @@ from contextlib import nullcontext
 from datetime import timedelta
 
 import pytest
+from virtual.cli import run_cli
 from virtual.queries import job_commands
 from virtual.request_hooks import RequestHook, is_job_creation
 
@@ -124,6 +125,18 @@ def test_autoscaler_cannot_resize_frozen_pool(cluster):
     assert pool.view("pool").max_size == 2
 
 
+def test_longer_freeze_is_shortened_only_if_its_pool_is_named(cluster):
+    def remaining(pool):
+        return Freeze.read(cluster.get(Group, pool)).until - cluster.time.now()
+
+    cluster.apply_group("other")
+    freeze(cluster, 7200)
+    assert 'pool "pool" stays frozen until' in run_cli(cluster, "freeze --for 1h")
+    assert (remaining("pool"), remaining("other")) == (timedelta(hours=2), timedelta(hours=1))
+    run_cli(cluster, "freeze pool --for 1h")
+    assert remaining("pool") == timedelta(hours=1)
+
+
 def test_freeze_and_unfreeze_commands_change_pools(cluster, monkeypatch, capsys):
     def printed():
         """Return the lines about pools on stdout, and all of stderr."""
@@ -150,7 +163,9 @@ def test_freeze_and_unfreeze_commands_change_pools(cluster, monkeypatch, capsys)
     capsys.readouterr()
     cli_freeze.unfreeze(["pool"])
     cli_freeze.unfreeze(["pool"])
-    assert printed()[0] == ['pool "pool" unfrozen', 'pool "pool" is not frozen']
+    ended, repeated = printed()[0]
+    assert ended.startswith('pool "pool" unfrozen. Before, it was frozen until ')
+    assert repeated == 'pool "pool" is not frozen'
     cluster.run(5)
     assert frozen_condition(cluster) is None
     assert cluster.condition(cluster.get(Group, "other"), GroupCondition.FROZEN)
