@@ -52,7 +52,7 @@ def test_only_clients_with_the_secret_can_read_or_act(dashboard):
     assert dashboard.auth.secret not in str(browser.cookies)
 
 
-def test_cookie_does_not_work_for_another_local_user(dashboard, monkeypatch):
+def test_cookie_and_secret_do_not_work_for_another_local_user(dashboard, monkeypatch):
     browser = open_start_url(dashboard)
     assert browser.page().status == 200
 
@@ -64,6 +64,8 @@ def test_cookie_does_not_work_for_another_local_user(dashboard, monkeypatch):
     table = local.SOCKET_TABLES[0]
     monkeypatch.setattr(local, "SOCKET_TABLES", [TableOfAnotherUser()])
     assert browser.page().status == 401
+    assert browser.page(dashboard.auth.start_path).status == 401
+    assert browser.post_json(ACT, headers={"Authorization": f"Bearer {dashboard.auth.secret}"}).status == 401
 
 
 def test_write_needs_the_own_origin_and_the_csrf_token_of_the_session(dashboard):

@@ -1,7 +1,9 @@
 """The two modes for a loopback address: read-only without a login, and the kubeconfig behind a secret."""
 
 import asyncio
+import os
 import secrets
+import sys
 from contextlib import nullcontext, suppress
 from dataclasses import replace
 from pathlib import Path
@@ -64,7 +66,8 @@ class KubeconfigAuth(Authenticator):
     A browser opens `start_path`, which exchanges the secret for a cookie. A program sends it as a bearer token.
 
     Browsers send a cookie to every port of localhost, so a server of another local user could receive it. On Linux,
-    a session therefore works only for the operating system user who started it.
+    a session therefore works only for the operating system user who started it. Other users can also see the secret in
+    the browser's command line, so it works only for this process's user and for the first user who presents it.
 
     Raises:
         ApiError: The API server did not return the user's name.
@@ -77,6 +80,7 @@ class KubeconfigAuth(Authenticator):
         self.start_path = f"{DASHBOARD}?secret={self.secret}"
         self._session_key = secrets.token_bytes(32)
         self._user = _KubeconfigUser(client, clock)
+        self._first_owner: str | None = None
 
     def session_storage(self, request: web.Request) -> CookieStorage:
         """Return a storage whose cookie name has the port, so that several dashboards can run at once."""
@@ -86,22 +90,30 @@ class KubeconfigAuth(Authenticator):
 
     async def authenticate(self, request: web.Request) -> User:
         """Return the kubeconfig's user, or redirect to a URL without the secret."""
-        if is_same_secret(bearer_token(request), self.secret):
-            return self._user
         if _CONNECTION_OWNER not in request:
             request[_CONNECTION_OWNER] = await asyncio.to_thread(_connection_owner, request)
+        if self._accept_secret(bearer_token(request), request[_CONNECTION_OWNER]):
+            return self._user
         has_session = (await get_session(request)).get(_SESSION_OWNER) == request[_CONNECTION_OWNER]
-        if is_same_secret(request.query.get("secret", ""), self.secret):
+        if self._accept_secret(request.query.get("secret", ""), request[_CONNECTION_OWNER]):
             if not has_session:
                 (await new_session(request))[_SESSION_OWNER] = request[_CONNECTION_OWNER]
             raise web.HTTPSeeOther(DASHBOARD)
         if not has_session:
             raise web.HTTPUnauthorized(
-                text="Open the complete URL that `homelab-autoscaler dashboard` printed. It changes with each run. "
+                text="Open the complete URL that `homelab-autoscaler dashboard` printed. It changes with each run, and "
+                "works for only one user of this computer. "
                 "Programs send its secret in the header `Authorization: Bearer SECRET`.\n",
                 headers={"WWW-Authenticate": "Bearer"},
             )
         return self._user
+
+    def _accept_secret(self, presented: str, owner: str) -> bool:
+        if not is_same_secret(presented, self.secret):
+            return False
+        if self._first_owner is None:  # It can differ from this process's user, for example with sudo or in WSL.
+            self._first_owner = owner
+        return owner == self._first_owner or (sys.platform == "linux" and owner == str(os.getuid()))
 
 
 def _connection_owner(request: web.Request) -> str:
