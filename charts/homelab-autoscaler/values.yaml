@@ -98,7 +98,7 @@ clusterAutoscaler:
   priorityClassName: system-cluster-critical
 
 webUI:
-  # Expose the web UI through a Service, with TLS, a sign-in page and actions. Without it, the web UI is read-only and needs port forwarding.
+  # Expose the web UI through a Service, with TLS, a sign-in page and actions. Without it, use `homelab-autoscaler dashboard`.
   enabled: false
   # Serve plain HTTP on port 80, for a reverse proxy that terminates TLS. Tokens then cross the pod network unencrypted.
   plaintext: false
@@ -214,7 +214,7 @@ ups:
   servers: []
 
 serviceMonitor:
-  # Create a ServiceMonitor. Requires the Prometheus Operator.
+  # Serve metrics, and create a ServiceMonitor. Requires the Prometheus Operator.
   enabled: false
   # Labels that your Prometheus uses to select ServiceMonitors.
   additionalLabels: {}

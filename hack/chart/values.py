@@ -151,8 +151,8 @@ VALUES = (
     ChartValue(
         "webUI.enabled",
         False,
-        "Expose the web UI through a Service, with TLS, a sign-in page and actions. Without it, the web UI is "
-        "read-only and needs port forwarding.",
+        "Expose the web UI through a Service, with TLS, a sign-in page and actions. Without it, use "
+        "`homelab-autoscaler dashboard`.",
     ),
     ChartValue(
         "webUI.plaintext",
@@ -294,7 +294,9 @@ VALUES = (
             },
         },
     ),
-    ChartValue("serviceMonitor.enabled", False, "Create a ServiceMonitor. Requires the Prometheus Operator."),
+    ChartValue(
+        "serviceMonitor.enabled", False, "Serve metrics, and create a ServiceMonitor. Requires the Prometheus Operator."
+    ),
     ChartValue(
         "serviceMonitor.additionalLabels", {}, "Labels that your Prometheus uses to select ServiceMonitors.", _LABELS
     ),

@@ -214,6 +214,20 @@ def test_permissions_and_policies_follow_the_values(render):
     assert "validatingwebhookconfigurations" not in str(manifests["ClusterRole", None, MANAGER])
 
 
+@pytest.mark.parametrize(
+    ("values", "flags"),
+    [
+        ([], []),
+        (["webUI.enabled=true"], ["--web-address=:8443"]),
+        (["serviceMonitor.enabled=true"], ["--metrics-address=:8080"]),
+    ],
+)
+def test_web_ui_and_metrics_are_served_only_if_enabled(render, values, flags):
+    deployment = objects(*render(*values))["Deployment", OPERATOR_NAMESPACE, MANAGER]
+    (container,) = deployment["spec"]["template"]["spec"]["containers"]
+    assert [flag for flag in container["args"] if flag.startswith(("--web-address", "--metrics-address"))] == flags
+
+
 def test_kubeconfig_secrets_can_be_read_only_as_the_values_allow(render):
     role, enabled = ("ClusterRole", None, f"{MANAGER}-kubeconfigs"), "clusterAPI.enabled=true"
     assert role not in objects(*render(enabled))

@@ -64,7 +64,6 @@ class LocalCluster:
             "--lease-duration=60s",
             "--grpc-address=",
             "--health-address=",
-            "--metrics-address=",
             f"--time-factor={TIME_FACTOR}",
             "--probe-after=0",  # Otherwise a delayed power status probe would run during the next test.
             *more,

@@ -1,5 +1,5 @@
 # Exposes the web UI and its JSON API through the Service homelab-autoscaler-web-ui, with TLS. Users sign in with a
-# QR code or a token. Without this component, the web UI is read-only and needs `kubectl port-forward`.
+# QR code or a token. Without this component, the operator serves no web UI.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

@@ -1,5 +1,6 @@
 """The `dashboard` command, which serves the web UI on the user's computer."""
 
+import errno
 import threading
 from typing import Annotated, Final
 
@@ -13,19 +14,21 @@ from homelab_autoscaler.cli.connection import (
     NamespaceOption,
     open_cluster,
 )
-from homelab_autoscaler.cli.errors import CommandError, warn
+from homelab_autoscaler.cli.errors import CommandError, UsageError, warn
 from homelab_autoscaler.cli.logs import LogLevel, configure_logs
-from homelab_autoscaler.cli.manager.web import DEFAULT_ADDRESS_HELP, bind_web_ui
 from homelab_autoscaler.cli.ports import check_free
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.runtime import StopSignal
+from homelab_autoscaler.runtime.http import format_address, parse_address
 from homelab_autoscaler.runtime.manager.process import stop_on_signals
+from homelab_autoscaler.web.auth.base import UnsafeAddressError
 from homelab_autoscaler.web.auth.local import KubeconfigAuth
 from homelab_autoscaler.web.routes import WebUI
 from homelab_autoscaler.web.server import WebServer
 from homelab_autoscaler.web.standalone import standalone_source
 
 _CACHE_SYNC_TIMEOUT: Final = 120.0
+_DEFAULT_ADDRESS: Final = "localhost:8082"
 
 
 def dashboard(
@@ -36,7 +39,11 @@ def dashboard(
     all_namespaces: AllNamespacesOption = False,
     address: Annotated[
         str | None,
-        typer.Option(metavar="HOST:PORT", help="The loopback address to listen on.", show_default=DEFAULT_ADDRESS_HELP),
+        typer.Option(
+            metavar="HOST:PORT",
+            help="The loopback address to listen on.",
+            show_default=f"{_DEFAULT_ADDRESS}, or else a free port",
+        ),
     ] = None,
 ) -> None:
     """Serve the web UI on this computer until Ctrl-C. Only a kubeconfig is needed.
@@ -58,9 +65,8 @@ def dashboard(
         source = standalone_source(cluster.client, pools_namespace, cluster.clock, settings)
         web_ui = WebUI(source, cluster.flags)
         auth = KubeconfigAuth(cluster.client, cluster.clock)
-        server, bound_address = bind_web_ui(
-            "--address", address, lambda listen_address: WebServer(listen_address, web_ui.routes, auth)
-        )
+        server = _listen(address, web_ui, auth)
+        bound_address = format_address(parse_address(address or _DEFAULT_ADDRESS)[0], server.port)
         if source.left_out:
             warn(f"these resources are not shown, because you may not list them: {', '.join(source.left_out)}")
         stop_on_signals(stop)
@@ -78,6 +84,18 @@ def dashboard(
         finally:
             stop.set()
             cache_thread.join()
+
+
+def _listen(address: str | None, web_ui: WebUI, auth: KubeconfigAuth) -> WebServer:
+    """Return a server on the address. Without one, use the default port or else a free port."""
+    try:
+        return WebServer(address or _DEFAULT_ADDRESS, web_ui.routes, auth)
+    except UnsafeAddressError as error:
+        raise UsageError(f"--address: {error}") from error
+    except OSError as error:
+        if address or error.errno != errno.EADDRINUSE:
+            raise
+        return WebServer("localhost:0", web_ui.routes, auth)
 
 
 app = single_command_app(dashboard)

@@ -16,7 +16,7 @@ from homelab_autoscaler.cli.logs import LogLevel, configure_logs
 from homelab_autoscaler.cli.manager.prometheus import parse_prometheus_servers
 from homelab_autoscaler.cli.manager.run import ManagerFlags, run_operator
 from homelab_autoscaler.cli.manager.ups import parse_ups_servers
-from homelab_autoscaler.cli.manager.web import DEFAULT_ADDRESS_HELP, WebFlags, parse_proxy_flags
+from homelab_autoscaler.cli.manager.web import WebFlags, parse_proxy_flags
 from homelab_autoscaler.cli.manager.webhook import WebhookFlags, parse_allowed_probes
 from homelab_autoscaler.cli.settings_flags import with_settings_flags
 from homelab_autoscaler.controllers.dependencies import ControllerOptions
@@ -113,16 +113,18 @@ def manager(
         str, _advanced("DURATION", "Time after the last renewal until another replica becomes the leader.")
     ] = "15s",
     health_address: Annotated[str, _advanced("ADDRESS", "Serve /healthz and /readyz here.")] = ":8081",
-    metrics_address: Annotated[str, _advanced("ADDRESS", "Serve /metrics here.")] = ":8080",
+    metrics_address: Annotated[
+        str, _advanced("ADDRESS", "Serve /metrics here, without authentication.", show_default="disabled")
+    ] = "",
     web_address: Annotated[
-        str | None,
+        str,
         _advanced(
             "ADDRESS",
-            "Serve the web UI here. Outside loopback, it uses TLS and has a sign-in, which need the Helm value "
-            "`webUI.enabled`.",
-            show_default=DEFAULT_ADDRESS_HELP,
+            "Serve the web UI here, with TLS and a sign-in. Helm value: `webUI.enabled`. On a loopback address, it is "
+            "read-only and has no sign-in.",
+            show_default="disabled",
         ),
-    ] = None,
+    ] = "",
     web_plaintext: Annotated[
         bool,
         _advanced(

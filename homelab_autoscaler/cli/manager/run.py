@@ -191,7 +191,7 @@ def _build_manager(
     if flags.webhook.address:
         certificates = add_webhook(manager, flags.webhook, controller_options, own_namespace)
         expiry_monitor.add("the validating webhook", certificates.expiry)
-    if flags.web_ui.address != "":  # None selects the default address.
+    if flags.web_ui.address:
         web_server = add_web_ui(manager, settings, flags.web_ui, own_namespace)
         expiry_monitor.add("the web UI", web_server.expiry)
     # After a container restart, the pod may still have the leader label although this process is not the leader.

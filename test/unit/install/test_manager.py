@@ -205,7 +205,7 @@ def test_manager_pod_is_hardened_and_has_probes():
 def test_services_and_default_addresses_match_container_ports():
     ports = {port["name"]: port["containerPort"] for port in container()["ports"]}
     defaults = {parameter.name: parameter.default for parameter in get_command(app).params}
-    flags = {"metrics": "metrics_address", "health": "health_address", "grpc": "grpc_address"}
+    flags = {"health": "health_address", "grpc": "grpc_address"}
     for port, flag in flags.items():
         assert defaults[flag].endswith(f":{ports[port]}")
     services = [body for body in load_manifests("webhook", "grpc", "prometheus") if body["kind"] == "Service"]

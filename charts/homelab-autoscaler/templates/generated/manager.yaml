@@ -105,6 +105,9 @@ spec:
             {{- if .Values.clusterAPI.workloadClusters.enabled }}
             - --workload-clusters
             {{- end }}
+            {{- if .Values.serviceMonitor.enabled }}
+            - '--metrics-address=:8080'
+            {{- end }}
             {{- range .Values.nodes.allowed }}
             - '--allowed-node={{ . }}'
             {{- end }}
