@@ -43,6 +43,7 @@ from homelab_autoscaler.slot.power_test import (
     PowerTest,
     has_passed_test,
     is_under_test,
+    needs_retest,
     passed_test_annotation,
 )
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
@@ -121,13 +122,14 @@ class PowerCycleRunner:
             if was_running:
                 self._power_off(test)
             self._annotate_slot(replace(test, boots=True))
+            passed = passed_test_annotation(self._slot)  # A later change of the settings is not tested.
             claim = self._wait_for("the operator starts the machine", self._find_claim)
             boot_steps = self._wait_until_ready(claim)
             must_boot_again = False
             self._print_node_retention()  # The boot may have revealed local storage.
             if not was_running:
                 self._power_off(test)
-            self._patch_annotations(passed_test_annotation(self._slot))
+            self._patch_annotations(passed)
         finally:
             # After an expired test, the operator boots the machine and then removes the annotation.
             self._annotate_slot(replace(test, until=self._clock.now()) if must_boot_again else None)
@@ -216,7 +218,7 @@ class PowerCycleRunner:
     def _wait_until_ready(self, claim: NodeClaim) -> list[PowerCycleStep]:
         """Wait until the claim is ready, and return the steps of the boot with their times."""
         self._print(f"Powering on {self._slot.name} (claim {claim.name}).")
-        if StoredRequests.read(self._slot).untested:
+        if StoredRequests.read(self._slot).untested or needs_retest(self._slot):
             self._print("If it stays off, press Ctrl-C before you press its power button, or the test passes wrongly.")
 
         def poll_ready() -> list[PowerCycleStep]:
@@ -392,7 +394,7 @@ def _has_booted_on_request(slot_state: AvailabilityInput) -> bool:
     """Return whether the current or last claim booted the machine. Adopting a running machine does not count."""
     if has_passed_test(slot_state.slot):
         return True
-    if StoredRequests.read(slot_state.slot).untested:
+    if StoredRequests.read(slot_state.slot).untested or needs_retest(slot_state.slot):
         return False
     if any(claim.status.power_requested_at and claim.status.ready_at for claim in slot_state.claims):
         return True

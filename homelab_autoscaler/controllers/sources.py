@@ -11,6 +11,7 @@ from homelab_autoscaler.lifecycle.rules.requests import SourceRow
 from homelab_autoscaler.lifecycle.rules.user_requests import (
     manual_power_on_requests,
     power_test_requests,
+    retest_requests,
     stored_requests,
 )
 from homelab_autoscaler.maintenance.plan import maintenance_requests, upgrade_requests
@@ -41,6 +42,7 @@ def source_table(
         SourceRow(rollout_requests),
         SourceRow(maintenance_requests),
         SourceRow(manual_power_on_requests),
+        SourceRow(retest_requests),
         SourceRow(upgrade_requests, is_last_resort=True),
         SourceRow(demand, is_last_resort=True),
         SourceRow(partial(busy_node_requests, is_autoscaler_connected), is_last_resort=True),

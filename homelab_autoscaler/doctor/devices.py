@@ -17,7 +17,7 @@ from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import USE_ANSWERS, Activity
 from homelab_autoscaler.slot.device_conflicts import find_lost_device, index_by_device
 from homelab_autoscaler.slot.machine_addresses import hosts_of_node, parse_ip
-from homelab_autoscaler.slot.power_test import has_passed_test
+from homelab_autoscaler.slot.power_test import STARTUP_CHANGED, has_passed_test, needs_retest, power_test_advice
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
 from homelab_autoscaler.slot.reclaim_request import is_reclaimable
 from homelab_autoscaler.slot.requests import StoredRequests
@@ -55,9 +55,10 @@ def check_power_control(state: DoctorState) -> Iterator[Finding]:
             command = f"homelab-autoscaler power test {slot.name}"
             yield check.skipped(f"The power command was not checked. To test it, run `{command}`.", name)
     for slot in state.slots:
-        if StoredRequests.read(slot).untested:
-            fix = f"While you can reach its power button, run `homelab-autoscaler power test {slot.name} --yes`."
-            yield check.warning("The machine stays on until a power test passes.", state.name_of(slot), fix=fix)
+        if StoredRequests.read(slot).untested or needs_retest(slot):
+            cause = f", because {STARTUP_CHANGED}" if needs_retest(slot) else ""
+            message = f"The machine stays on until a power test passes{cause}."
+            yield check.warning(message, state.name_of(slot), fix=f"{power_test_advice(slot)}.")
 
 
 def check_machine_addresses(state: DoctorState) -> Iterator[Finding]:
@@ -111,7 +112,7 @@ def check_activity(state: DoctorState) -> Iterator[Finding]:
     for slot in state.slots:
         key = f"{slot.namespace}/{slot.name}"
         schedules = [entry for entry in state.schedules or () if key in slot_of_scheduled_machine(entry)]
-        if (reason := why_stays_on(slot, by_user=False)) and not is_wake_only(slot):
+        if (reason := why_stays_on(slot, by_user=False)) not in {"", STARTUP_CHANGED} and not is_wake_only(slot):
             who = "The operator never" if why_stays_on(slot) else "Only a user or a power cut"
             message = f"{who} powers the machine off, because {reason}."
             yield check.warning(message, state.name_of(slot), fix="Set spec.activityCheck of the slot.")

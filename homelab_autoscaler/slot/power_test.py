@@ -1,21 +1,21 @@
-"""The annotation that a slot has while `homelab-autoscaler power test` tests a power cycle.
+"""The annotations of `homelab-autoscaler power test`: the test that is running, and the one that has passed.
 
-It has a time limit, so the machine returns to its previous state even if the command is interrupted.
+A running test has a time limit, so the machine returns to its previous state even if the command is interrupted.
 """
 
-import hashlib
-import json
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_autoscaler.slot.record import Flag, Record, Text, Time
+from homelab_autoscaler.slot.startup_digest import PREFIX, startup_digest
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
 
 MAX_POWER_CYCLE_TEST_DURATION: Final = timedelta(hours=1)
+STARTUP_CHANGED: Final = "its startup settings have changed since its power test"
 _CLOCK_SKEW_ALLOWANCE: Final = timedelta(minutes=1)
 
 
@@ -48,14 +48,26 @@ def is_under_test(slot: Node) -> bool:
 
 
 def passed_test_annotation(slot: Node) -> dict[str, str]:
-    """Return the annotation that records a passed test of the slot's current power settings."""
-    settings = json.dumps(slot.spec.power.to_json() if slot.spec.power else None, sort_keys=True)
-    return {names.ANNOTATION_POWER_TEST_PASSED: hashlib.sha256(settings.encode()).hexdigest()[:16]}
+    """Return the annotation that records a passed test of the slot's current startup settings."""
+    power, pod_spec = slot.spec.power, slot.spec.startup_pod_spec
+    digest = startup_digest(power.to_json() if power else None, pod_spec.to_json() if pod_spec else None)
+    return {names.ANNOTATION_POWER_TEST_PASSED: digest}
 
 
 def has_passed_test(slot: Node) -> bool:
-    """Return whether a test has passed with the slot's current power settings."""
+    """Return whether a test has passed with the slot's current startup settings."""
     return passed_test_annotation(slot).items() <= slot.metadata.annotations.items()
+
+
+def needs_retest(slot: Node) -> bool:
+    """Return whether the startup settings have changed since a test passed, so that a power-off may be final."""
+    was_tested = slot.metadata.annotations.get(names.ANNOTATION_POWER_TEST_PASSED, "").startswith(PREFIX)
+    return was_tested and slot.spec.has_shutdown and not slot.spec.unsupported_reason and not has_passed_test(slot)
+
+
+def power_test_advice(slot: Node) -> str:
+    """Return the sentence, without its period, that tells a user how to test the machine."""
+    return f"While you can reach its power button, run `homelab-autoscaler power test {slot.name} --yes`"
 
 
 def find_active_test(slot: Node, now: datetime) -> PowerTest | None:

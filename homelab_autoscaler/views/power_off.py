@@ -3,6 +3,7 @@
 from homelab_api.v2alpha1 import DisplayStatus, Node, PowerState, SlotPhase
 from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.depends_on import HostRecord
+from homelab_autoscaler.slot.power_test import STARTUP_CHANGED, needs_retest
 
 
 def is_wake_only(slot: Node) -> bool:
@@ -16,6 +17,8 @@ def why_stays_on(slot: Node, *, by_user: bool = True) -> str:
         return "it has no shutdown method"
     if _is_host(slot) and slot.spec.activity_check is None:
         return "it is a host without an activity check"
+    if needs_retest(slot) and not by_user:
+        return STARTUP_CHANGED
     has_no_check = slot.spec.probe is not None and slot.spec.activity_check is None
     return "it has no activity check" if has_no_check and not by_user else ""
 

@@ -39,7 +39,7 @@ from homelab_autoscaler.cli.wait import (
 from homelab_autoscaler.lifecycle.rules.standalone import LEFT_ON
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview
-from homelab_autoscaler.slot.power_test import is_under_test
+from homelab_autoscaler.slot.power_test import is_under_test, needs_retest
 from homelab_autoscaler.slot.requests import StoredRequests, find_keep_off
 from homelab_autoscaler.views.machine import find_machine
 from homelab_autoscaler.views.power_off import why_stays_on
@@ -293,7 +293,7 @@ def _settled_goal(slot: Node, changed_at: datetime) -> Goal:
             exists = {
                 MANUAL: record.on,
                 ADOPTION: record.adopted,
-                POWER_TEST: record.untested or is_under_test(machine.slot),
+                POWER_TEST: record.untested or is_under_test(machine.slot) or needs_retest(machine.slot),
             }
             is_current = all(exists.get(source, True) for source in current_sources(claim))
             return is_current and any(not entry.overruled_by for entry in machine.slot.status.requests)

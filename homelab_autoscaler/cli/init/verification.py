@@ -9,7 +9,7 @@ from homelab_autoscaler.cli.power_test import PowerCycleRunner
 from homelab_autoscaler.cli.program import as_invoked
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.doctor.devices import CHECK_OUTCOMES
-from homelab_autoscaler.slot.power_test import has_passed_test
+from homelab_autoscaler.slot.power_test import has_passed_test, needs_retest
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
 from homelab_autoscaler.slot.requests import StoredRequests
 
@@ -63,7 +63,7 @@ def print_remaining_tests(session: Session, slots: Sequence[Node]) -> None:
     client, namespace = session.installation.client, session.installation.namespace
     current = (client.get(Node, slot.name, namespace) for slot in slots)
     for slot in (slot for slot in current if not has_passed_test(slot)):
-        if StoredRequests.read(slot).untested:
+        if StoredRequests.read(slot).untested or needs_retest(slot):
             state = f"The operator keeps {slot.name} on until its power test passes"
         elif not slot.spec.has_shutdown:
             state = f"To test that {slot.name} wakes, first suspend it or shut it down"

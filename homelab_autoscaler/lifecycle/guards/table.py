@@ -93,8 +93,8 @@ GUARDS: Final = (
     Guard("The machine does not respond, and it is a host, is standalone, has an owner, was in use or has never "
           "booted. This row also applies if no shutdown method is configured",
           shutdown.unreachable, NO_COMMAND, NO_COMMAND),
-    Guard("A standalone machine has no activity check",
-          use.no_check, Result.WAITS_FOR_OFF, IGNORED),
+    Guard("A standalone machine has no activity check, or the startup settings have changed since the power test",
+          use.left_on, Result.WAITS_FOR_OFF, IGNORED),
     Guard("The pool is recovering from a power cut",
           shutdown.recovering, WAITS, IGNORED),
     Guard("A grace period is active: for a new slot, after a boot without a claim, or after `return`",

@@ -21,8 +21,8 @@ if TYPE_CHECKING:
 _MOUNTED: Final = "Mounted"
 
 
-def no_check(inputs: GuardInput) -> Blocked | None:
-    """Nothing shows whether a standalone machine without an activity check is in use."""
+def left_on(inputs: GuardInput) -> Blocked | None:
+    """A standalone machine without a check may be in use, and one with an untested startup may never return."""
     message = why_left_on(inputs.snapshot)
     return None if message in {"", NO_SHUTDOWN, HOST_WITHOUT_CHECK} else Blocked(LEFT_ON, message, effect=Effect.CANCEL)
 

@@ -30,7 +30,7 @@ from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.lock import LockKind, read_lock
 from homelab_autoscaler.slot.power_off_command import Failure, PowerOffCommand
-from homelab_autoscaler.slot.power_test import is_under_test
+from homelab_autoscaler.slot.power_test import is_under_test, needs_retest
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -78,6 +78,11 @@ class SlotSnapshot(SlotObjects):
         """Whether no pod can stop the machine's shutdown, because of a user's instruction or a power cut."""
         is_ordered_off = self.keep_off or self.is_tested_off or self.has_kill_switch_on or self.is_shed
         return bool(is_ordered_off) or self.take_back.is_deleted_by_user
+
+    @cached_property
+    def awaits_retest(self) -> bool:
+        """Whether changed startup settings keep the machine on. A user's instruction and an owner's boot come first."""
+        return needs_retest(self.slot) and not (self.is_kept_from_pods or self.boot.is_owners)
 
     @property
     def has_owner(self) -> bool:

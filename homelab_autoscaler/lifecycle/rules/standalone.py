@@ -1,6 +1,8 @@
-"""When a standalone machine, a host or a renamed node stays on without a claim. See docs/design/power-off.md."""
+"""When a machine stays on without a claim, such as a host or a renamed node. See docs/design/power-off.md."""
 
 from typing import TYPE_CHECKING, Final
+
+from homelab_autoscaler.slot.power_test import STARTUP_CHANGED, power_test_advice
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
@@ -12,11 +14,13 @@ HOST_WITHOUT_CHECK: Final = (
 )
 
 
-def why_left_on(snapshot: SlotSnapshot) -> str:
+def why_left_on(snapshot: SlotSnapshot) -> str:  # noqa: PLR0911 - one return for each cause
     """Return why the operator does not power the machine off when its claim ends, or "" if it does."""
     spec = snapshot.slot.spec
     if name := snapshot.identity.other_node_name:
         return f'the machine is running as node "{name}", which would not be drained. Correct spec.kubernetesNodeName'
+    if snapshot.awaits_retest:
+        return f"{STARTUP_CHANGED}, so it might not power on again. {power_test_advice(snapshot.slot)}"
     if (spec.probe is None and not snapshot.is_host) or spec.unsupported_reason:
         return ""
     if not spec.has_shutdown:

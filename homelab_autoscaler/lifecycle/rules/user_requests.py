@@ -15,7 +15,7 @@ from homelab_autoscaler.claim.sources import (
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.claim.validation import invalid_claim_fields
 from homelab_autoscaler.lifecycle.rules.requests import MachineRequest
-from homelab_autoscaler.slot.power_test import PowerTest, has_passed_test
+from homelab_autoscaler.slot.power_test import PowerTest, has_passed_test, power_test_advice
 from homelab_autoscaler.slot.requests import ENDED_SCRIPTS, On, why_unreadable
 
 if TYPE_CHECKING:
@@ -100,6 +100,14 @@ def power_test_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
         yield MachineRequest(POWER_TEST, "interrupted", end="until the machine is back")
     elif test.boots:
         yield MachineRequest(POWER_TEST, until=test.until)
+
+
+def retest_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
+    """Keep a machine on whose startup settings have changed since its power test."""
+    snapshot, claim = inputs.snapshot, inputs.snapshot.live_claim
+    if snapshot.awaits_retest and (snapshot.is_running or (claim and claim.status.ready_at)):
+        end = f"until a test passes again. {power_test_advice(snapshot.slot)}"
+        yield MachineRequest(POWER_TEST, "the startup settings have changed", wakes=False, end=end)
 
 
 def is_test_over(snapshot: SlotSnapshot) -> bool:

@@ -37,6 +37,7 @@ from homelab_autoscaler.power.result import FAILED_ANSWERS
 from homelab_autoscaler.slot.depends_on import reported_host_problem
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.power_cut import find_power_cut, why_claim_rejected
+from homelab_autoscaler.slot.power_test import needs_retest
 from homelab_autoscaler.slot.requests import Mode, current_mode
 from homelab_autoscaler.ups.state import resume_annotation
 from homelab_autoscaler.views.explain.details import detail_lines
@@ -239,6 +240,9 @@ def _mode_actions(
         yield commands.suggest("Show what the pool is waiting for", "ups", "status")
     elif not (mode is Mode.ON and snapshot.live_claim):  # Without a claim, `on` also ends the backoff.
         yield commands.suggest(f"{'Keep' if is_up else 'Power'} the machine on", "on", slot.name)
+    if needs_retest(slot):
+        text = "Test its changed startup settings, while you can reach its power button"
+        yield commands.suggest(text, "power", "test", slot.name, "--yes")
     if mode is not Mode.AUTO or stored.adopted or stored.untested:
         yield commands.suggest("Let pods and schedules decide", "auto", slot.name)
     if is_up and not (mode is Mode.OFF or why_stays_on(slot)):

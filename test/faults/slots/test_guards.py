@@ -625,7 +625,7 @@ SCENARIOS = {
         SHUTDOWN,
     ),
     "unreachable": dict.fromkeys((check_kubelet_missing, check_unreachable_after_use, check_never_booted), SHUTDOWN),
-    "no_check": {check_left_on: SHUTDOWN},
+    "left_on": {check_left_on: SHUTDOWN},
     "waiting_time": dict.fromkeys((check_kept_on, check_never_used, check_return_grace), SHUTDOWN),
     "owners_boot": {check_powered_on_by_owner: SHUTDOWN},
     "recovering": {check_recovering: SHUTDOWN},

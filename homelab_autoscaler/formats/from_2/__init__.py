@@ -1,0 +1,1 @@
+"""Converts what version 0.5.0 stored."""
