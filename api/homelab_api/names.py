@@ -71,6 +71,8 @@ FINALIZER_RECLAIM: Final = f"{GROUP}/reclaim"
 """On a NodeReclaim. Deleting the object starts the machine's return, and the finalizer is removed afterwards."""
 
 # Annotations on CRDs and Groups
+ANNOTATION_FORMAT: Final = f"{GROUP}/format"
+"""On a Group or slot: the [format](../design/formats.md) of its stored data. The operator sets it."""
 ANNOTATION_SCHEMA: Final = f"{OPERATOR_DOMAIN}/schema"
 """On the project's CRDs: the schema revision, which increases whenever their fields change."""
 ANNOTATION_UPS_RESUME: Final = f"{GROUP}/ups-resume"

@@ -13,9 +13,11 @@ rules:
   - infra.homecluster.dev
   resources:
   - groups
+  - nodes
   verbs:
   - get
   - list
+  - patch
   - watch
 - apiGroups:
   - infra.homecluster.dev
@@ -26,15 +28,6 @@ rules:
   - nodereclaims/status
   verbs:
   - patch
-- apiGroups:
-  - infra.homecluster.dev
-  resources:
-  - nodes
-  verbs:
-  - get
-  - list
-  - patch
-  - watch
 - apiGroups:
   - infra.homecluster.dev
   resources:
@@ -66,6 +59,7 @@ rules:
   resources:
   - scheduledmachines
   verbs:
+  - get
   - list
   - patch
   - watch

@@ -39,6 +39,7 @@ spec:
       operations:
       - UPDATE
       resources:
+      - groups
       - nodes
       scope: '*'
     - apiGroups:
@@ -96,12 +97,12 @@ spec:
       ? object.metadata.labels : {})))'
     message: the operator can change only the label infra.homecluster.dev/leader of a pod
     reason: Forbidden
-  - expression: '!(request.resource.resource in [''nodes'']) || (variables.new.spec == variables.old.spec && dyn(object.metadata).all(key,
-      key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in
-      dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key,
-      key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in
-      dyn(object.metadata)))'
-    message: the operator can change only the annotations, finalizers and status of a slot
+  - expression: '!(request.resource.resource in [''groups'', ''nodes'']) || (variables.new.spec == variables.old.spec
+      && dyn(object.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'',
+      ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key])
+      && dyn(oldObject.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'',
+      ''resourceVersion''] || key in dyn(object.metadata)))'
+    message: the operator can change only the annotations, finalizers and status of a slot or Group
     reason: Forbidden
   - expression: '!(request.resource.resource in [''scheduledmachines'']) || (dyn(object.metadata).all(key, key in
       [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata)
@@ -612,6 +613,62 @@ spec:
     message: only the operator can set or change the annotation infra.homecluster.dev/wake-backoff. Remove it from
       your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
     reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/local-storage'' in variables.after) || ''infra.homecluster.dev/local-storage''
+      in variables.before && variables.before[''infra.homecluster.dev/local-storage''] == variables.after[''infra.homecluster.dev/local-storage'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/local-storage. Remove it from
+      your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/machine-identity'' in variables.after) || ''infra.homecluster.dev/machine-identity''
+      in variables.before && variables.before[''infra.homecluster.dev/machine-identity''] == variables.after[''infra.homecluster.dev/machine-identity'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/machine-identity. Remove it
+      from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/maintenance-record'' in variables.after) || ''infra.homecluster.dev/maintenance-record''
+      in variables.before && variables.before[''infra.homecluster.dev/maintenance-record''] == variables.after[''infra.homecluster.dev/maintenance-record'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/maintenance-record. Remove
+      it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance
+      guide
+    reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/manual-request'' in variables.after) || ''infra.homecluster.dev/manual-request''
+      in variables.before && variables.before[''infra.homecluster.dev/manual-request''] == variables.after[''infra.homecluster.dev/manual-request'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/manual-request. Remove it
+      from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/moved-pods'' in variables.after) || ''infra.homecluster.dev/moved-pods''
+      in variables.before && variables.before[''infra.homecluster.dev/moved-pods''] == variables.after[''infra.homecluster.dev/moved-pods'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/moved-pods. Remove it from
+      your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/pending-shutdown'' in variables.after) || ''infra.homecluster.dev/pending-shutdown''
+      in variables.before && variables.before[''infra.homecluster.dev/pending-shutdown''] == variables.after[''infra.homecluster.dev/pending-shutdown'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/pending-shutdown. Remove it
+      from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/power-on-record'' in variables.after) || ''infra.homecluster.dev/power-on-record''
+      in variables.before && variables.before[''infra.homecluster.dev/power-on-record''] == variables.after[''infra.homecluster.dev/power-on-record'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/power-on-record. Remove it
+      from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/shared-devices'' in variables.after) || ''infra.homecluster.dev/shared-devices''
+      in variables.before && variables.before[''infra.homecluster.dev/shared-devices''] == variables.after[''infra.homecluster.dev/shared-devices'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/shared-devices. Remove it
+      from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/shed-claim'' in variables.after) || ''infra.homecluster.dev/shed-claim''
+      in variables.before && variables.before[''infra.homecluster.dev/shed-claim''] == variables.after[''infra.homecluster.dev/shed-claim'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/shed-claim. Remove it from
+      your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/shutdown-record'' in variables.after) || ''infra.homecluster.dev/shutdown-record''
+      in variables.before && variables.before[''infra.homecluster.dev/shutdown-record''] == variables.after[''infra.homecluster.dev/shutdown-record'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/shutdown-record. Remove it
+      from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/standing-request'' in variables.after) || ''infra.homecluster.dev/standing-request''
+      in variables.before && variables.before[''infra.homecluster.dev/standing-request''] == variables.after[''infra.homecluster.dev/standing-request'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/standing-request. Remove it
+      from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -1000,7 +1057,8 @@ spec:
       the RBAC verb "update" on "nodes", for example with the ClusterRole homelab-autoscaler-admin
     reason: Forbidden
   - expression: variables.new == variables.old || !variables.new.matches('\\\\u00[4-7]') && (variables.isAuthor
-      || variables.new.matches('^(\\{("adopted":true,?)?("claim":"([^"\\\\]|\\\\.)*",?)?("claimExpiresAt":"([^"\\\\]|\\\\.)*",?)?("off":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("on":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("retryAfterClaim":"([^"\\\\]|\\\\.)*",?)?("scripts":\\{("\\w{4,}":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)*\\},?)?("untested":true)?\\})?$'))
+      || variables.new.substring(size(variables.new.find('^\\{("adopted":true,?)?("claim":"([^"\\\\]|\\\\.)*",?)?("claimExpiresAt":"([^"\\\\]|\\\\.)*",?)?("off":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("on":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("paused":true,?)?("retryAfterClaim":"([^"\\\\]|\\\\.)*",?)?("scripts":\\{("\\w{4,}":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)*\\},?)?("untested":true,?)?')))
+      in ['', '}', variables.old.substring(size(variables.old.find('^\\{("adopted":true,?)?("claim":"([^"\\\\]|\\\\.)*",?)?("claimExpiresAt":"([^"\\\\]|\\\\.)*",?)?("off":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("on":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("paused":true,?)?("retryAfterClaim":"([^"\\\\]|\\\\.)*",?)?("scripts":\\{("\\w{4,}":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)*\\},?)?("untested":true,?)?')))])
     message: you are not allowed to write the annotation infra.homecluster.dev/requests in this format. Use `homelab-autoscaler
       on`
     reason: Forbidden
@@ -1017,8 +1075,8 @@ spec:
     message: you are not allowed to force a shutdown. Grant the RBAC verb "force" on "nodeclaims", for example with
       the ClusterRole homelab-autoscaler-admin
     reason: Forbidden
-  - expression: 'variables.isAuthor || variables.new.findAll(''"off"\\s*:\\s*\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\}'')
-      == variables.old.findAll(''"off"\\s*:\\s*\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\}'') || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object
+  - expression: 'variables.isAuthor || variables.new.findAll(''"off"\\s*:\\s*\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\}|"paused"\\s*:\\s*true'')
+      == variables.old.findAll(''"off"\\s*:\\s*\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\}|"paused"\\s*:\\s*true'') || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object
       != null ? object : oldObject).metadata.name).check(''keep-off'').allowed()'
     message: you are not allowed to set or replace the mode off. Grant the RBAC verb "keep-off" on "nodes", for
       example with the ClusterRole homelab-autoscaler-admin

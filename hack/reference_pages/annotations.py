@@ -25,13 +25,16 @@ ANNOTATIONS_TEXT = f"""{GENERATED_NOTE}
 # Annotations
 
 The operator keeps its state in annotations, so that it can continue after a restart. You do not need to set them unless
-the description says so. An invalid value is reported as [`AnnotationUnreadable`](reasons.md#annotationunreadable).
+the description says so. An invalid plain value is reported as
+[`AnnotationUnreadable`](reasons.md#annotationunreadable).
 The [glossary](glossary.md) defines terms such as *slot* and *claim*.
 
 {{keys}}
 ## Annotations with a JSON value
 
-Keys whose value is empty, zero or false are left out. Times use RFC 3339.
+Keys whose value is empty, zero or false are left out. Times use RFC 3339. The operator keeps unknown keys.
+It never overwrites an invalid value, and [freezes the machine](../design/formats.md#unreadable-data) until you
+fix it.
 
 {{records}}"""
 
@@ -59,9 +62,7 @@ def _keys_section(title: str, module: object, source: str) -> str:
 
 def _record_section(record: type[Record]) -> str:
     noun = {Node: "slot", NodeClaim: "claim"}.get(record.kind, record.kind.resource.kind)
-    facts = [f"`{record.annotation}`, on a {noun}.", inspect.getdoc(record.if_unreadable) or ""]
-    if record.repaired:
-        facts.append("The operator replaces or removes such a value.")
+    facts = [f"`{record.annotation}`, on a {noun}."]
     if record.operator_only:
         facts.append("Only the operator can set or change it.")
     heading = f"### {record.annotation.partition('/')[2]}"

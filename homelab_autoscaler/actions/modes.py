@@ -26,6 +26,7 @@ from homelab_autoscaler.claim.sources import (
     WAKE_ON_DEMAND,
 )
 from homelab_autoscaler.claim.stored_requests import current_requests
+from homelab_autoscaler.formats.version import is_in_other_format
 from homelab_autoscaler.lifecycle.observation.snapshot_readers import claims_of
 from homelab_autoscaler.lifecycle.rules.requests import MachineRequest
 from homelab_autoscaler.lifecycle.status.display_status import describe_request
@@ -41,8 +42,8 @@ from homelab_autoscaler.slot.requests import (
     On,
     StoredRequests,
     why_kept_off,
-    why_unreadable,
 )
+from homelab_autoscaler.slot.unreadable import why_unreadable
 from homelab_autoscaler.views.power_off import describe_power_off, is_wake_only, why_stays_on
 from homelab_autoscaler.views.times import format_time_span
 
@@ -68,21 +69,26 @@ def change_requests(actor: Actor, slot: Node, change: Callable[[Node, StoredRequ
     """Apply a function to the slot's stored requests. After a conflict, it is applied to the other writer's result.
 
     Raises:
-        ActionError: The slot was replaced, or kept changing.
+        ActionError: The slot was replaced, kept changing, or is not in the format that this version writes.
         ApiError: A request failed.
     """
     for _ in range(_MAX_TRIES):
         current = actor.client.get(Node, slot.name, slot.namespace)
         if current.uid != slot.uid or current.deleting:
             raise ActionError(f'machine "{slot.name}" was deleted. Try again if it has been created again.')
+        is_damaged = StoredRequests.is_damaged(current)
+        if is_in_other_format(current):
+            raise ActionError(f"{why_unreadable(current)}.")
         claims = claims_of(current, list_claims_for_slots(actor.client, slot.namespace, {slot.name}))
         before = current_requests(current, claims, actor.clock.now())
         after = change(current, before)
-        if after == before and not why_unreadable(current):
+        if after == before and not is_damaged:
             return Change(current, before, after)
         # Store the active claim's UID, so that deleting the claim ends the new request.
         after = current_requests(current, claims, actor.clock.now(), after)
-        changes = after.with_ended(StoredRequests.read(current), actor.clock.now()).changes_to(current)
+        stored = after.with_ended(StoredRequests.read(current), actor.clock.now())
+        # A user's new mode is the fix for a damaged record.
+        changes = stored.to_annotation() if is_damaged else stored.changes_to(current)
         with suppress(ConflictError):
             return Change(patch_metadata(actor.client, current, {"annotations": changes}), before, after)
     raise ActionError(f"the requests of {slot.name} keep changing. Try again.")
@@ -114,7 +120,7 @@ def wake_until(actor: Actor, slot: Node, until: datetime) -> Outcome:
     """
 
     def longest(current: Node, record: StoredRequests) -> On:
-        if obstacle := why_kept_off(current, actor.clock.now()) or why_unreadable(current):
+        if obstacle := why_kept_off(current, actor.clock.now()) or why_unreadable(current, StoredRequests):
             raise ActionError(obstacle)
         return record.on if record.on and not record.on.is_over(until) else On(until, actor.recorded_name)
 
@@ -124,11 +130,15 @@ def wake_until(actor: Actor, slot: Node, until: datetime) -> Outcome:
 def _set_on(actor: Actor, slot: Node, choose: Callable[[Node, StoredRequests], On]) -> Outcome:
     check_may_power_on(actor, slot)
     change = change_requests(
-        actor, slot, lambda current, record: with_retry(current, replace(record, on=choose(current, record), off=None))
+        actor,
+        slot,
+        lambda current, record: with_retry(
+            current, replace(record, on=choose(current, record), off=None, paused=False)
+        ),
     )
     until = change.after.on.until if change.after.on else None
     outcome = _report(actor, change, f"on {_describe_end(actor, until)}")
-    outcome.warn(_operator_warning(actor, slot, until) or _power_cut_warning(actor, slot))
+    outcome.warn(_operator_warning(actor, change.slot, until) or _power_cut_warning(actor, slot))
     if slot.spec.unsupported_reason:
         problem = f"{slot.spec.unsupported_reason}. {UNREADABLE_FIX}"
         outcome.warn(f"the operator does not power {slot.name} on or off: {problem}.")
@@ -165,8 +175,8 @@ def check_may_power_on(actor: Actor, slot: Node) -> None:
 def set_auto(actor: Actor, slot: Node, *, end_initial_requests: bool = True, for_pool: bool = False) -> Outcome:
     """Let the machine follow its other requests, and list them.
 
-    `end_initial_requests` also ends an adoption and the wait for a power test. Use it only if the user has named this
-    machine and not its pool, because an untested machine may never power on again.
+    `end_initial_requests` also ends an adoption, the wait for a power test and a pause. Use it only if the user has
+    named this machine and not its pool, because an untested machine may never power on again.
 
     Raises:
         MachineSkippedError: The user has named only the pool (`for_pool`), and the machine has its own mode.
@@ -176,7 +186,7 @@ def set_auto(actor: Actor, slot: Node, *, end_initial_requests: bool = True, for
         if for_pool:
             check_pool_may_set(actor, current, record, Mode.AUTO)
         record = replace(record, on=None, off=None)
-        return replace(record, adopted=False, untested=False) if end_initial_requests else record
+        return replace(record, adopted=False, untested=False, paused=False) if end_initial_requests else record
 
     change = change_requests(actor, slot, clear)
     outcome = _report(actor, change, "auto")
@@ -189,7 +199,7 @@ def set_auto(actor: Actor, slot: Node, *, end_initial_requests: bool = True, for
         caveat = ", unless it runs pods" if not slot.spec.probe and pool and pool.reports_connected_autoscaler else ""
         outcome.messages.append(f"{slot.name} will be {describe_power_off(slot, by_user=False)}{caveat}")
         outcome.messages += _known_use(change.slot)
-    outcome.warn(_operator_warning(actor, slot) or _power_cut_warning(actor, slot))
+    outcome.warn(_operator_warning(actor, change.slot) or _power_cut_warning(actor, slot))
     return outcome
 
 
@@ -226,7 +236,7 @@ def set_off(
     def store(current: Node, record: StoredRequests) -> StoredRequests:
         if for_pool:
             check_pool_may_set(actor, current, record, Mode.OFF)
-        return replace(record, on=None, off=pool_setting(record.off, off) if for_pool else off)
+        return replace(record, on=None, off=pool_setting(record.off, off) if for_pool else off, paused=False)
 
     change = change_requests(actor, slot, store)
     until = change.after.off.until if change.after.off else until
@@ -248,7 +258,7 @@ def set_off(
         outcome.messages += [] if force else _known_use(change.slot)
     if change.after.scripts.keys() - {ENDED_SCRIPTS}:
         outcome.warn(f"`run` is still using {slot.name}. The mode off overrules it, so its command may fail.")
-    outcome.warn(_operator_warning(actor, slot))
+    outcome.warn(_operator_warning(actor, change.slot))
     return outcome
 
 
@@ -272,6 +282,8 @@ def _report(actor: Actor, change: Change, mode: str) -> Outcome:
 
 
 def _operator_warning(actor: Actor, slot: Node, until: datetime | None = None) -> str:
+    if problem := why_unreadable(slot):
+        return f"the operator does not power {slot.name} on or off, because {problem}."
     return unreconciled_slots_warning(actor.client, [slot], slot.namespace) or frozen_pool_warning(actor, slot, until)
 
 

@@ -4,7 +4,8 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.actions.errors import MachineSkippedError
-from homelab_autoscaler.slot.requests import Mode, Off, On, StoredRequests, why_unreadable
+from homelab_autoscaler.slot.requests import Mode, Off, On, StoredRequests, why_paused
+from homelab_autoscaler.slot.unreadable import why_unreadable
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
@@ -13,7 +14,7 @@ if TYPE_CHECKING:
 
 def check_pool_may_set(actor: Actor, slot: Node, record: StoredRequests, mode: Mode) -> None:
     """Raise MachineSkippedError if only a user who names the machine may change it to this mode."""
-    if problem := why_unreadable(slot):
+    if problem := why_unreadable(slot, StoredRequests) or why_paused(slot):
         raise MachineSkippedError(f"skipped {slot.name}, because {problem}.")
     current = record.on or record.off
     if current is None or mode is (Mode.ON if record.on else Mode.OFF):

@@ -14,8 +14,8 @@ from homelab_autoscaler.slot.requests import (
     StoredRequests,
     UserRequest,
     why_kept_off,
-    why_unreadable,
 )
+from homelab_autoscaler.slot.unreadable import why_unreadable
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -86,7 +86,7 @@ class ScriptRequest:
         )
 
     def _check_readable(self, slot: Node) -> None:
-        if problem := why_unreadable(slot):
+        if problem := why_unreadable(slot, StoredRequests):
             raise ActionError(f"{slot.name} cannot be powered on: {problem}.")
 
     def _now(self) -> datetime:

@@ -13,9 +13,10 @@ from homelab_autoscaler.phase import has_lasting_cordon
 from homelab_autoscaler.phase.observation import Observation, observe
 from homelab_autoscaler.slot.boot_record import Boot, has_orphaned_shutdown, needs_shutdown, stored_boot
 from homelab_autoscaler.slot.depends_on import reported_host_problem
+from homelab_autoscaler.slot.freeze import FreezeCause, find_machine_freeze
 from homelab_autoscaler.slot.power_cut import find_power_cut, unclaimed_since_resume
 from homelab_autoscaler.slot.power_test import is_under_test
-from homelab_autoscaler.slot.requests import find_keep_off, why_unreadable
+from homelab_autoscaler.slot.requests import find_keep_off
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -121,8 +122,9 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
         yield Obstacle(ObstacleKind.RECLAIMED, "it is reclaimed by its owner")
     if keep_off := find_keep_off(slot, now):
         yield Obstacle(ObstacleKind.KEPT_OFF, f"it is {keep_off.describe()}", keep_off.until)
-    elif (problem := why_unreadable(slot)) and inputs.observation.power is PowerState.OFF:
-        yield Obstacle(ObstacleKind.KEPT_OFF, problem)
+    elif freeze := find_machine_freeze(slot, inputs.claims):
+        problem = "is paused" if freeze.cause is FreezeCause.PAUSED else "has an unreadable record"
+        yield Obstacle(ObstacleKind.KEPT_OFF, f"it {problem}. Run `homelab-autoscaler explain {slot.name}`")
     yield from _power_cut_obstacles(inputs)
     yield from (
         Obstacle(ObstacleKind.CLAIMED, f"it is in use by claim {claim.name}") for claim in inputs.claims if claim.active

@@ -34,7 +34,7 @@ def current_requests(
     by_key = {_claim_key(slot, claim): claim for claim in claims}
     recorded, applied = by_key.get(record.claim), by_key.get(record.on.applied) if record.on else None
     if _has_user_deleted(slot, record.claim, recorded):
-        record = StoredRequests(off=record.off)
+        record = StoredRequests(off=record.off, paused=record.paused)
     elif recorded and recorded.deleting and end_reason(recorded) in SCALE_DOWN_REASONS:
         record = replace(record, adopted=False)
     if record.on and _has_user_deleted(slot, record.on.applied, applied):  # It may have failed since.

@@ -18,8 +18,10 @@ from homelab_api.v2alpha1 import (
 )
 from homelab_autoscaler.claim.sources import is_in_target
 from homelab_autoscaler.claim.wording import is_failure
+from homelab_autoscaler.controllers.conversion import convert_group
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers
+from homelab_autoscaler.formats.version import awaits_conversion
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.rules import activity
 from homelab_autoscaler.lifecycle.rules.mass_failure import detect_mass_failure, pool_claims
@@ -60,6 +62,9 @@ class GroupReconciler:
         group = self._deps.cached.groups.get(request.name, request.namespace)
         if group is None:
             return Result()
+        if awaits_conversion(group):
+            convert_group(self._deps, group)
+            return Result(requeue_after=self._deps.settings.requeue_delay)
         slots = self._deps.cached.slots_of_pool(group.namespace, group.name)
         claims = pool_claims(slots, self._deps.cached.claims)
         now = self._deps.clock.now()
@@ -145,7 +150,7 @@ class GroupReconciler:
             message = active_freeze.describe("No machine is powered on or off, and claims wait")
             frozen = new_condition(GroupCondition.FROZEN, True, active_freeze.cause, message)
             if existing is None or existing.status != "True" or existing.message != frozen.message:
-                is_problem = active_freeze.cause in {FreezeCause.UNREADABLE, FreezeCause.NEWER_SCHEMA}
+                is_problem = active_freeze.cause is not FreezeCause.FROZEN
                 self._deps.recorder.event(group, "Warning" if is_problem else "Normal", events.FROZEN, message)
             return [frozen]
         if existing is None or existing.status != "True":

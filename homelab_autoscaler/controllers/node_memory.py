@@ -50,7 +50,7 @@ class NodeMemoryReconciler:
         """Reconcile one slot. It writes the Node at most once, and the watch event triggers the next reconcile."""
         deps = self._deps
         snapshot = deps.snapshots.read(request.namespace, request.name)
-        if snapshot is None or snapshot.leftover_message or not snapshot.node_name:
+        if snapshot is None or snapshot.is_left_alone or not snapshot.node_name:
             self._drift_limits.pop(request, None)
             return Result()
         if find_older_slot(snapshot.slot, deps.cached.slots_for_node(snapshot.node_name)):

@@ -12,6 +12,7 @@ from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.energy.accounting import power_unknown_since
+from homelab_autoscaler.formats.version import is_current
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
 
 if TYPE_CHECKING:
@@ -29,7 +30,7 @@ class ObservationReconciler:
     def reconcile(self, request: Request) -> Result:
         """Record the node's current state, and requeue if the write conflicts."""
         snapshot = self._deps.snapshots.read(request.namespace, request.name)
-        if snapshot is None:
+        if snapshot is None or not is_current(snapshot.slot):
             return Result()
         if snapshot.power is PowerState.ON or snapshot.node is None:
             # Earlier heartbeat reads must not count towards confirming the next power-off.

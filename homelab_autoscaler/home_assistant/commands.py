@@ -20,7 +20,8 @@ from homelab_autoscaler.home_assistant.discovery import CONTROLS
 from homelab_autoscaler.runtime import ApiError, TransportError
 from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.slot.reclaim_request import is_reclaimable
-from homelab_autoscaler.slot.requests import Mode, current_mode, why_kept_off, why_unreadable
+from homelab_autoscaler.slot.requests import Mode, StoredRequests, current_mode, why_kept_off
+from homelab_autoscaler.slot.unreadable import why_unreadable
 
 if TYPE_CHECKING:
     from homelab_autoscaler.actions.base import Actor
@@ -139,9 +140,9 @@ class CommandRunner:
     def _set_mode(self, slot: Node, mode: Mode, device: HomeAssistantDevice) -> Outcome:
         now = self.actor.clock.now()
         current, _ = current_mode(slot, now)
-        if problem := why_unreadable(slot):
+        if problem := why_unreadable(slot, StoredRequests):
             raise ActionError(problem)
-        if mode is current:
+        if mode is current and not StoredRequests.read(slot).paused:
             return Outcome([_UNCHANGED])  # A repeated command must not remove the end of a mode.
         if mode not in device.mode_options(current):
             raise ActionError(why_kept_off(slot, now) or _OFF_NOT_OFFERED)

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 def monitor_operation(deps: Dependencies, namespace: str, name: str) -> datetime | None:
     """Check the slot's operation once. Return when to requeue, or None if there is nothing left to monitor."""
     snapshot = deps.snapshots.read(namespace, name)
-    if snapshot is None or snapshot.is_reclaimed:
+    if snapshot is None or snapshot.is_reclaimed or snapshot.has_unreadable_record:
         return None
     # Wait for the first probe, or for the slot controller to find out whether a stopped Job ran.
     if snapshot.awaits_probe or deps.job_stopper.stopped_job(snapshot) is not None:

@@ -253,7 +253,7 @@ def _outcome(snapshot: SlotSnapshot, driver_exit: DriverExit | None) -> ProbeOut
 
 def _write_record(deps: Dependencies, slot: Node, record: ProbeRecord) -> None:
     """Store the record on the slot. Raise ConflictError if the slot has changed since it was read."""
-    patch_metadata(deps.client, slot, {"annotations": record.to_annotation()})
+    patch_metadata(deps.client, slot, {"annotations": record.changes_to(slot)})
 
 
 def _contradicts_cluster(snapshot: SlotSnapshot, reported: PowerAction | None) -> bool:

@@ -25,8 +25,6 @@ class Boot(RecordWithDefaults):
 
     annotation = f"{names.GROUP}/boot"
     operator_only = True
-    repaired = True
-    strict = True
 
     id: Text = ""
     """The Node's boot ID. For a machine with a probe, the time since which the probe succeeds."""

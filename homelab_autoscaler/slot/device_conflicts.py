@@ -11,8 +11,6 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
 
-from pydantic import OnErrorOmit
-
 from homelab_api import names
 from homelab_api.driver_catalog import DRIVERS
 from homelab_autoscaler.slot.record import RecordWithDefaults, Text
@@ -37,11 +35,10 @@ class PowerDevices(RecordWithDefaults):
 
     annotation = f"{names.GROUP}/power-devices"
     operator_only = True
-    repaired = True
 
     kept: tuple[Text, ...] = ()
     """The devices that the slot keeps if another slot refers to them too."""
-    shared: dict[str, OnErrorOmit[tuple[Text, ...]]] = field(default_factory=dict)
+    shared: dict[str, tuple[Text, ...]] = field(default_factory=dict)
     """For each device, the UIDs of the other slots that used it while their machines may have been on."""
 
 

@@ -10,15 +10,21 @@ is also frozen while its Group has a setting that only a newer version of the op
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from enum import StrEnum
-from typing import Any, Final, Self
+from typing import TYPE_CHECKING, Any, Final, Self
 
 from homelab_api import names
 from homelab_api.conditions import sanitize_message
-from homelab_api.meta import format_time
+from homelab_api.meta import KubeObject, format_time
 from homelab_api.partial import UNREADABLE_FIX
-from homelab_api.v2alpha1 import Group
+from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.record import Record, Time
+from homelab_autoscaler.slot.requests import why_paused
+from homelab_autoscaler.slot.serial_boots import SerialBoots
+from homelab_autoscaler.slot.unreadable import why_unreadable
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
 
 MAX_FREEZE_DURATION: Final = timedelta(days=7)
 """The longest freeze that a user can request."""
@@ -35,6 +41,10 @@ class FreezeCause(StrEnum):
     GROUP_NOT_FOUND = "GroupNotFound"
     UNREADABLE = "FreezeUnreadable"
     NEWER_SCHEMA = "NewerSchema"
+    RECORD_UNREADABLE = "RecordUnreadable"
+    """Can also apply to one machine."""
+    PAUSED = "Paused"
+    """Applies to one machine, not to its pool."""
     TIME_IN_FUTURE = "TimeInFuture"
     """Applies to one machine, not to its pool."""
     CLOCK_CHANGED = "ClockChanged"
@@ -56,9 +66,9 @@ class Freeze(Record):
     """The user's explanation."""
 
     @classmethod
-    def if_unreadable(cls) -> Self:
+    def read(cls, obj: KubeObject | None) -> Self | None:
         """A value without a valid end time freezes the pool until it is corrected or removed."""
-        return cls()
+        return cls() if obj is not None and cls.is_damaged(obj) else super().read(obj)
 
     @classmethod
     def decode(cls, text: str) -> Any:
@@ -102,6 +112,8 @@ def find_active_freeze(group: Group | None, now: datetime) -> ActiveFreeze | Non
     if group is not None and group.spec.unsupported_reason:
         message = f"pool {group.name} is frozen: {group.spec.unsupported_reason}. {UNREADABLE_FIX}"
         return ActiveFreeze(FreezeCause.NEWER_SCHEMA, message)
+    if group is not None and (problem := why_unreadable(group, SerialBoots)):
+        return ActiveFreeze(FreezeCause.RECORD_UNREADABLE, f"pool {group.name} is frozen: {problem}")
     annotation = Freeze.read(group)
     if group is None or annotation is None or not annotation.is_active(now):
         return None
@@ -116,3 +128,10 @@ def find_active_freeze(group: Group | None, now: datetime) -> ActiveFreeze | Non
     message = f"pool {group.name} is frozen until {format_time(annotation.until)}{reason_suffix}"
     fix = f"{UNFREEZE_HINT} `homelab-autoscaler unfreeze {group.name}`"
     return ActiveFreeze(FreezeCause.FROZEN, message, annotation.until, annotation.since, fix)
+
+
+def find_machine_freeze(slot: Node, claims: Iterable[NodeClaim]) -> ActiveFreeze | None:
+    """Return the freeze that applies only to this machine, because it is paused or has an unreadable record."""
+    if problem := next(filter(None, map(why_unreadable, (slot, *claims))), ""):
+        return ActiveFreeze(FreezeCause.RECORD_UNREADABLE, f"machine {slot.name} is frozen: {problem}")
+    return ActiveFreeze(FreezeCause.PAUSED, pause) if (pause := why_paused(slot)) else None

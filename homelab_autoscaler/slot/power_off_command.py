@@ -43,8 +43,6 @@ class PowerOffCommand(Record):
 
     annotation = f"{names.GROUP}/power-off-command"
     operator_only = True
-    repaired = True
-    strict = True
 
     outcome: Outcome = Outcome.NOT_SENT
     """`Sent`, `Unknown` or `AlreadyOff`. Absent if no command was sent, which never replaces an earlier outcome."""

@@ -24,7 +24,6 @@ class PowerTest(Record):
     """Set by `power test` while it runs. It requests the machine, or overrules all requests."""
 
     annotation = f"{names.GROUP}/power-test"
-    repaired = True
 
     until: Time
     """When the test ends."""

@@ -12,7 +12,6 @@ import zlib
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from enum import StrEnum
-from functools import lru_cache
 from typing import TYPE_CHECKING, Final, NamedTuple, Self
 
 import orjson
@@ -147,9 +146,6 @@ class RememberedNode(Record):
 
     annotation = f"{names.GROUP}/remembered-node"
     operator_only = True
-    repaired = True
-    strict = True
-    max_length = MAX_RECORD_BYTES
 
     name: str = ""
     """The node's name."""
@@ -193,12 +189,6 @@ class RememberedNode(Record):
     """When one of them last appeared during a wait."""
     local_storage: LocalStorage | None = None
     """A sign of node-local storage, as a reason and a description. It keeps the Node while the machine is off."""
-
-    @classmethod
-    @lru_cache(maxsize=256)
-    def parse(cls, text: str) -> Self | None:
-        """Cache the result, because `sanitized` is slow and every reconcile of a slot reads its record."""
-        return super().parse(text)
 
     @property
     def metadata_keys(self) -> list[str]:

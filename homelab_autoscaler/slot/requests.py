@@ -8,12 +8,11 @@ from datetime import timedelta
 from enum import StrEnum
 from typing import TYPE_CHECKING, Annotated, Final
 
-from pydantic import ConfigDict, Field
-from pydantic.alias_generators import to_camel
+from pydantic import Field
 
 from homelab_api import names
 from homelab_api.conditions import sanitize_message
-from homelab_api.meta import format_time
+from homelab_api.meta import KubeObject, format_time
 from homelab_autoscaler.slot.record import Flag, Name, RecordWithDefaults, Text, Time
 
 if TYPE_CHECKING:
@@ -91,11 +90,7 @@ class Off(UserRequest):
 class StoredRequests(RecordWithDefaults):
     """The requests that cannot be derived. `on`, `off`, `auto` and `run` change them."""
 
-    # Otherwise a misspelled `until` would mean "without an end".
-    __pydantic_config__ = ConfigDict(alias_generator=to_camel, extra="forbid")
-
     annotation = f"{names.GROUP}/requests"
-    strict = True
     max_length = 32 * 1024
 
     on: On | None = None
@@ -108,6 +103,8 @@ class StoredRequests(RecordWithDefaults):
     """The machine was running when its slot was first used."""
     untested: Flag = False
     """The machine stays on until its first power test has passed."""
+    paused: Flag = False
+    """The machine gets no power command until a user sets its mode. Only the upgrade of a paused slot sets this."""
     claim: Text = ""
     """`<slot UID>/<claim UID>` of the claim that serves these requests. They end if a user deletes it."""
     claim_expires_at: Time | None = None
@@ -116,8 +113,9 @@ class StoredRequests(RecordWithDefaults):
     """The UID of the latest claim when a user made a request. The claim after it has no backoff, and is attempt 1."""
 
     @classmethod
-    def if_unreadable(cls) -> None:
-        """The webhook rejects an unreadable value. If one is stored anyway, it blocks boots and powers nothing off."""
+    def fix(cls, obj: KubeObject) -> str:
+        """Advise against a removal, which would end the mode *off*."""
+        return f"To replace it, set the mode again with `homelab-autoscaler on`, `off` or `auto` for {obj.name}"
 
     @property
     def claim_uid(self) -> str:
@@ -144,10 +142,10 @@ class StoredRequests(RecordWithDefaults):
         scripts = dict(ended[: max(0, MAX_SCRIPTS - len(self.scripts))]) | self.scripts
         return replace(self, on=self.on or on, off=self.off or off, scripts=scripts)
 
-    def changes_to(self, slot: Node) -> dict[str, str | None]:
-        """Return the annotation change that stores this record, or {} if the slot has an equal one."""
-        is_stored = self == StoredRequests.read(slot) and not why_unreadable(slot)
-        return {} if is_stored else self.changes(slot, None if self == StoredRequests() else self)
+    def changes_to(self, obj: KubeObject) -> dict[str, str | None]:
+        """Return the annotation change that stores this record. An equal one is left as a user has formatted it."""
+        is_stored = self == self.read(obj) and not self.unknown_keys(obj)
+        return {} if is_stored else self.changes_or_removal(obj)
 
 
 def current_mode(slot: Node, now: datetime) -> tuple[Mode, datetime | None]:
@@ -163,19 +161,18 @@ def find_keep_off(slot: Node, now: datetime) -> Off | None:
     return None if off is None or off.is_over(now) else off
 
 
-def why_unreadable(slot: Node) -> str:
-    """Return the problem and its fix if the annotation is unreadable, or "". It could mean either on or off."""
-    text = slot.metadata.annotations.get(StoredRequests.annotation)
-    if text is None or StoredRequests.parse(text) is not None:
+def why_paused(slot: Node) -> str:
+    """Return the explanation and the fix if the machine is paused, or ""."""
+    if not StoredRequests.read(slot).paused:
         return ""
     return (
-        f"its annotation {StoredRequests.annotation} is invalid. To replace it, run `homelab-autoscaler on "
-        f"{slot.name}` or `homelab-autoscaler auto {slot.name}`"
+        f"machine {slot.name} is paused, and is not powered on or off until you set its mode with "
+        "`homelab-autoscaler on`, `off` or `auto`"
     )
 
 
 def why_kept_off(slot: Node, now: datetime) -> str:
-    """Return the error for a new request while the mode is *off*, or ""."""
+    """Return the error for a new request while the mode is *off* or the machine is paused, or ""."""
     if (off := find_keep_off(slot, now)) is None:
-        return ""
+        return why_paused(slot)
     return f"{slot.name} is {off.describe()}. To end that, run `homelab-autoscaler auto {slot.name}`"

@@ -36,7 +36,6 @@ class RolloutRecord(Record):
 
     annotation = f"{names.GROUP}/rollout-record"
     operator_only = True
-    strict = True
     max_length = 32 * 1024
 
     active: dict[str, ActiveRollout] = field(default_factory=dict)

@@ -25,8 +25,6 @@ class ShutdownProgress(RecordWithDefaults):
 
     annotation = f"{names.GROUP}/shutdown-progress"
     operator_only = True
-    repaired = True
-    strict = True
 
     recent_shutdown_times: tuple[Time, ...] = ()
     """When each recent shutdown started, oldest first. Too many of them pause further shutdowns."""

@@ -19,7 +19,7 @@ from homelab_autoscaler.slot.depends_on import describe_cycle
 from homelab_autoscaler.slot.device_conflicts import devices_of_slot, find_device_conflicts, index_by_device
 from homelab_autoscaler.slot.node_protection import NodeProtection
 from homelab_autoscaler.slot.node_slots import node_slots
-from homelab_autoscaler.slot.requests import StoredRequests, why_unreadable
+from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.slot.taint_conflicts import HIDDEN_TAINTS_FIX, conflicting_taints, describe_hidden_taints
 from homelab_autoscaler.webhook.rejection import reject
 from homelab_autoscaler.webhook.scheduled_machines import new_causes
@@ -258,11 +258,17 @@ def _address_errors(slot: Node | None) -> list[FieldError]:
 
 
 def _requests_errors(slot: Node | None) -> list[FieldError]:
-    if slot is None or not why_unreadable(slot):
+    """Reject an invalid value, and each unknown key. A misspelled `until` would mean that the mode has no end."""
+    if slot is None:
         return []
     key = StoredRequests.annotation
     fix = """use the commands `on` and `off`, or a value such as {"off":{"until":"2030-01-31T18:00:00Z"}}"""
-    return [FieldError(f"metadata.annotations[{key}]", slot.metadata.annotations[key], fix, Blocks.NOTHING)]
+    if StoredRequests.is_damaged(slot):
+        return [FieldError(f"metadata.annotations[{key}]", slot.metadata.annotations[key], fix, Blocks.NOTHING)]
+    return [
+        FieldError(f"metadata.annotations[{key}]", ".".join(path), fix, Blocks.NOTHING, "is an unknown key")
+        for path in StoredRequests.unknown_keys(slot)
+    ]
 
 
 def _power_warnings(slot: Node) -> Iterable[str]:

@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.crd.openapi import model_description, object_schema
+from homelab_api.crd.retired_fields import add_retired_fields
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.revision import SCHEMA_REVISION
 from homelab_api.spotschedules.v1alpha1 import PrometheusSpotSchedule, TimeBasedSpotSchedule
@@ -100,6 +101,7 @@ class Definition:
             # Helm and Flux take an object without `observedGeneration` as ready, before the operator has seen it.
             "status": status | {"default": {"observedGeneration": -1}},
         }
+        add_retired_fields(self.model.resource.kind, properties)
         required = sorted({"spec", *root.pop("required", [])})
         return root | {"description": model_description(self.model), "properties": properties, "required": required}
 

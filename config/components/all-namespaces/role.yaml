@@ -12,9 +12,11 @@ rules:
   - infra.homecluster.dev
   resources:
   - groups
+  - nodes
   verbs:
   - get
   - list
+  - patch
   - watch
 - apiGroups:
   - infra.homecluster.dev
@@ -25,15 +27,6 @@ rules:
   - nodereclaims/status
   verbs:
   - patch
-- apiGroups:
-  - infra.homecluster.dev
-  resources:
-  - nodes
-  verbs:
-  - get
-  - list
-  - patch
-  - watch
 - apiGroups:
   - infra.homecluster.dev
   resources:
@@ -65,6 +58,7 @@ rules:
   resources:
   - scheduledmachines
   verbs:
+  - get
   - list
   - patch
   - watch

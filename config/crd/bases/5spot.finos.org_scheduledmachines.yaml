@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: scheduledmachines.5spot.finos.org
   annotations:
-    homelab-autoscaler.dev/schema: '18'
+    homelab-autoscaler.dev/schema: '19'
 spec:
   group: 5spot.finos.org
   names:
@@ -811,6 +811,11 @@ spec:
                 description: Generation of the spec that this status describes.
                 type: integer
                 format: int64
+              skipUntil:
+                description: Retired. Only an upgrade reads this field.
+                type: string
+                format: date-time
+                maxLength: 64
             default:
               observedGeneration: -1
         required:
@@ -1655,6 +1660,11 @@ spec:
                 description: Generation of the spec that this status describes.
                 type: integer
                 format: int64
+              skipUntil:
+                description: Retired. Only an upgrade reads this field.
+                type: string
+                format: date-time
+                maxLength: 64
             default:
               observedGeneration: -1
         required:

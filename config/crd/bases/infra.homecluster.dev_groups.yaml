@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: groups.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '18'
+    homelab-autoscaler.dev/schema: '19'
 spec:
   group: infra.homecluster.dev
   names:
@@ -798,6 +798,11 @@ spec:
                 - Keep
                 - Delete
                 default: Auto
+              bootSpacing:
+                description: Retired. Only an upgrade reads this field.
+                type: string
+                pattern: ^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$
+                maxLength: 32
             x-kubernetes-validations:
             - rule: '!has(self.maxSize) || !has(self.minSize) || self.minSize <= self.maxSize'
               message: 'minSize is greater than maxSize: lower minSize or raise maxSize'
@@ -807,6 +812,8 @@ spec:
               message: 'a taint is in both nodeTaints and nodeReadinessTaints, so the node would never become ready:
                 remove it from one of the two lists'
               fieldPath: .nodeTaints
+            - rule: '!has(self.bootSpacing) || has(oldSelf.bootSpacing) && self.bootSpacing == oldSelf.bootSpacing'
+              message: 'spec.bootSpacing has no effect any more: remove it, and set spec.circuit on the slots instead'
             default: {}
           status:
             type: object

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: nodes.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '18'
+    homelab-autoscaler.dev/schema: '19'
 spec:
   group: infra.homecluster.dev
   names:
@@ -5747,6 +5747,9 @@ spec:
                 description: Manage the node even if it has a control plane role or runs the operator. The installation
                   must allow this.
                 type: boolean
+              paused:
+                description: Retired. Only an upgrade reads this field.
+                type: boolean
             x-kubernetes-validations:
             - rule: has(self.kubernetesNodeName) != has(self.probe)
               message: set exactly one of kubernetesNodeName, for a Kubernetes node, and probe, for any other machine
@@ -5786,6 +5789,9 @@ spec:
             - rule: '!has(self.probe) || !has(self.allowControlPlane) || !self.allowControlPlane'
               message: 'allowControlPlane needs a Kubernetes node: remove it from a slot that has a probe'
               fieldPath: .allowControlPlane
+            - rule: '!has(self.paused) || has(oldSelf.paused) && self.paused == oldSelf.paused'
+              message: 'spec.paused has no effect any more: remove it, and run `homelab-autoscaler off` or `freeze`
+                instead'
           status:
             type: object
             description: Observed state of a slot. Only `probe` chooses an operation. A test lists the readers of

@@ -85,7 +85,7 @@ def _record_pause(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: N
     pause = updated_claim_pause(snapshot, claim, deps.settings)
     if pause is None:
         return claim
-    metadata = {"annotations": pause.to_annotation()}
+    metadata = {"annotations": pause.changes_to(claim)}
     if pause.remaining_startup_time is None or not claim.is_starting_up:
         return patch_metadata(deps.client, claim, metadata)
     deadline = format_time(pause.deadline) if pause.deadline else None

@@ -181,7 +181,9 @@ def _clean_up_and_remove_finalizer(
         if requeue_at := deps.node_deleter.delete_or_wait(snapshot, off_at):
             return requeue_at
     if (boot := Boot.read(snapshot.slot)).claim_uid == claim.uid:
-        patch_metadata(deps.client, snapshot.slot, {"annotations": boot.without_pending_shutdown().to_annotation()})
+        patch_metadata(
+            deps.client, snapshot.slot, {"annotations": boot.without_pending_shutdown().changes_to(snapshot.slot)}
+        )
     _remove_finalizer(deps, claim)
     return None
 

@@ -38,7 +38,7 @@ class ClaimReconciler:
             return Result()
         snapshot = deps.snapshots.read(claim.namespace, claim.slot_name)
         now = deps.clock.now()
-        if snapshot is not None and snapshot.leftover_message:
+        if snapshot is not None and snapshot.is_left_alone:
             return Result(requeue_after=deps.settings.idle_resync)  # A condition of the slot reports the problem.
         if snapshot is not None and snapshot.awaits_probe:
             return Result(requeue_after=deps.settings.requeue_delay)

@@ -142,7 +142,7 @@ class IdleReconciler:
 
     def _store(self, slot: Node, moved: MovedPods) -> None:
         record = replace(WakeBackoff.read(slot), moved=moved)
-        patch_metadata(self._deps.client, slot, {"annotations": record.to_annotation()})
+        patch_metadata(self._deps.client, slot, {"annotations": record.changes_to(slot)})
 
     def _group_of(self, claim: NodeClaim) -> Group | None:
         """Return the current pool of the claim's slot. The claim names the pool at the time of the request."""

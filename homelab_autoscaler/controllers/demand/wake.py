@@ -167,7 +167,9 @@ class WakeReconciler:
             record, stored = records.get(key_of(slot)), WakeBackoff.read(slot)
             if record is None or record == stored:
                 continue
-            changes = WakeBackoff.changes(slot, None if record == WakeBackoff() else record)
+            changes = record.changes_or_removal(slot)
+            if not changes:
+                continue  # The stored record cannot be read.
             patch_metadata(deps.client, slot, {"annotations": changes})
             for key, backoff in record.active(deps.clock.now()).items():
                 if backoff != stored.backoffs.get(key):

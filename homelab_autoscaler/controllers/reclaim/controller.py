@@ -24,6 +24,7 @@ from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim, ReclaimCondition,
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers
+from homelab_autoscaler.formats.version import awaits_conversion
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.reclaim.leave_job import LeaveJobResult, LeaveJobRunner
 from homelab_autoscaler.reclaim.request import clear_request
@@ -70,6 +71,8 @@ class ReclaimReconciler:
         if snapshot is None:
             self._finalize_without_slot(reclaim)
             return Result()
+        if awaits_conversion(snapshot.slot):
+            return Result(requeue_after=self._deps.settings.requeue_delay)
         steps = StepRunner(self._deps.clock)
         if names.FINALIZER_RECLAIM not in reclaim.metadata.finalizers:
             if reclaim.deleting:

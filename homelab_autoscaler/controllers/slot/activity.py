@@ -172,10 +172,10 @@ def _is_claimed_in_new_boot(snapshot: SlotSnapshot) -> bool:
 
 
 def _store(deps: ControllerDependencies, snapshot: SlotSnapshot, record: ActivityRecord) -> None:
-    changes = ActivityRecord.changes(snapshot.slot, None if record == ActivityRecord() else record)
+    changes = record.changes_or_removal(snapshot.slot)
     shutdown = snapshot.shutdown_progress
     if record.reports_use_or_failure and not shutdown.in_progress and current_drain_start(snapshot):
         # Pods can arrive during the wait, so the next drain needs its full timeout.
-        changes |= shutdown.with_drain_paused().to_annotation()
+        changes |= shutdown.with_drain_paused().changes_to(snapshot.slot)
     if changes:
         patch_metadata(deps.client, snapshot.slot, {"annotations": changes})

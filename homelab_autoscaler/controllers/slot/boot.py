@@ -37,17 +37,17 @@ def record_boot(deps: ControllerDependencies, cached: SlotSnapshot) -> StepResul
 
 
 def _store(deps: ControllerDependencies, snapshot: SlotSnapshot, records: Records) -> None:
-    """Write the records, and report each one that a user or a tool had removed or damaged."""
+    """Write the records, and report each one that a user or a tool had removed."""
     slot, stored = snapshot.slot, snapshot.slot.metadata.annotations
     if changes := records.changes(slot):
         patch_metadata(deps.client, slot, {"annotations": changes})
     was_shut_down = names.ANNOTATION_SHUTDOWN_SEQUENCE in stored
     was_started = was_shut_down or any(claim.status.started_at for claim in snapshot.claims)
     for record, is_expected in ((Boot, was_started), (PowerOffCommand, was_shut_down)):
-        if (is_expected or record.annotation in stored) and record.parse(stored.get(record.annotation, "")) is None:
+        if is_expected and record.annotation not in stored:
             fix = f"homelab-autoscaler {'return' if snapshot.has_owner else 'off'} {slot.name}"
             message = (
-                f"annotation {record.annotation} was missing or invalid, so it was replaced with a safe value. If the "
+                f"annotation {record.annotation} was missing, so it was replaced with a safe value. If the "
                 f"machine now stays on without need, run `{fix}`"
             )
             deps.recorder.event(slot, "Warning", events.ANNOTATION_UNREADABLE, message)

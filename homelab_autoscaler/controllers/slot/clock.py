@@ -20,7 +20,7 @@ def correct_times(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepR
     so `status.lastClaim` never gets older than a claim that it has summarized.
     """
     slot, steady = snapshot.slot, steady_for(deps.clock)
-    if patch_slot_records(deps.client, deps.recorder, slot, clock_repair.restarted_waits(snapshot, deps.settings)):
+    if patch_slot_records(deps.client, slot, clock_repair.restarted_waits(snapshot, deps.settings)):
         return stop_and_requeue(deps, snapshot)
     plan = clock_repair.plan_slot_rewind(snapshot)
     annotations = clock_repair.rewound_annotations(snapshot, plan, deps.settings)

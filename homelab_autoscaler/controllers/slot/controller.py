@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.controllers import conversion
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers, pool_changed, requeue_on_clock_jump
 from homelab_autoscaler.controllers.slot import (
@@ -27,6 +28,7 @@ from homelab_autoscaler.controllers.slot import (
     wake,
 )
 from homelab_autoscaler.controllers.slot.result import Steps, stop_and_requeue
+from homelab_autoscaler.formats.version import awaits_conversion
 from homelab_autoscaler.lifecycle.operation.rollback import (
     abort_without_group,
     end_grace_period_without_group,
@@ -45,10 +47,14 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.controllers.job_monitor import JobMonitorReconciler
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 
 def reconcile_slot(steps: Steps) -> bool:
     """Observe, find the requests, apply the decision table, check the guards and act. Return whether to report."""
+    if steps.snapshot.has_unreadable_record:
+        steps.run(watch_job, wake.repeat_startup)  # They stop the Jobs that have not sent their command yet.
+        return True
     if _observe(steps):
         return False  # A write has made the snapshot outdated.
     if not _may_operate(steps):
@@ -125,6 +131,14 @@ def _report(steps: Steps) -> None:
     steps.run(partial(status.write, result=steps.result), finalizer.clear_abandon_annotation)
 
 
+def _convert(deps: ControllerDependencies, snapshot: SlotSnapshot) -> Result:
+    """Convert the machine. Its pool comes first, because it can limit the machine's boots."""
+    if snapshot.group is not None and awaits_conversion(snapshot.group):
+        conversion.convert_group(deps, snapshot.group)
+    conversion.convert_machine(deps, snapshot)
+    return Result(requeue_after=deps.settings.requeue_delay)
+
+
 class SlotReconciler:
     """Reconciles slots, which are `Node` custom resources."""
 
@@ -141,6 +155,8 @@ class SlotReconciler:
             missing_since = self._missing_since.setdefault(request, deps.clock.now())
             return finalizer.delete_orphaned_reclaim(deps, request, missing_since)
         self._missing_since.pop(request, None)
+        if awaits_conversion(snapshot.slot) and not snapshot.leftover_message:
+            return _convert(deps, snapshot)
         if snapshot.slot.deleting:
             return finalizer.finalize(deps, snapshot)
         steps = Steps(deps, snapshot)

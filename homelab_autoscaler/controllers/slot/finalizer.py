@@ -69,7 +69,7 @@ def finalize(deps: ControllerDependencies, cached: SlotSnapshot) -> Result:
         for conflict in find_device_conflicts(slot, deps.cached.slots_for_device):
             # The other slot may not be reconciled before this one is gone.
             changes = records.device_changes(deps, conflict.other)
-            patch_slot_records(deps.client, deps.recorder, conflict.other, changes)
+            patch_slot_records(deps.client, conflict.other, changes)
         _clean_up_node(deps, snapshot)
     for job in jobs:
         deps.jobs.delete(job)

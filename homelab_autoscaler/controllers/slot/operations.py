@@ -30,6 +30,7 @@ from homelab_autoscaler.lifecycle.rules.pause import (
     timeout_start,
     unusable_node_wait,
 )
+from homelab_autoscaler.lifecycle.rules.throttle import has_boot_limit
 from homelab_autoscaler.lifecycle.shutdown import monitor as shutdown_monitor
 from homelab_autoscaler.lifecycle.startup import launch as startup
 from homelab_autoscaler.lifecycle.startup import monitor as startup_monitor
@@ -153,7 +154,7 @@ def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
 
 def _trigger(deps: ControllerDependencies, ctx: TransitionContext, operation: Operation) -> StepResult:
     """Trigger the operation, and convert each possible outcome to a result."""
-    is_limited = operation is Operation.START_NODE and ctx.slot.spec.circuit is not None
+    is_limited = operation is Operation.START_NODE and has_boot_limit(ctx.snapshot)
     result = CONTINUE
     try:
         with deps.circuit_lock if is_limited else nullcontext():

@@ -21,7 +21,6 @@ from homelab_autoscaler.runtime import MergePatch, patch_metadata
 from homelab_autoscaler.runtime.client.objects import add_finalizer
 from homelab_autoscaler.slot.finalizer import with_finalizer, without_finalizer
 from homelab_autoscaler.slot.lock import read_lock
-from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
@@ -80,7 +79,9 @@ def clean_up(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     If the slot is completely idle, the same write removes its finalizer.
     """
     slot, progress = snapshot.slot, snapshot.shutdown_progress
-    metadata: JsonObject = {"annotations": progress.with_attempts_reset().to_annotation()} if progress.attempts else {}
+    metadata: JsonObject = (
+        {"annotations": progress.with_attempts_reset().changes_to(snapshot.slot)} if progress.attempts else {}
+    )
     if _is_idle(snapshot) and names.FINALIZER_SLOT in slot.metadata.finalizers:
         metadata["finalizers"] = without_finalizer(slot) or None
     if metadata:
@@ -124,7 +125,7 @@ def _drop_pending_shutdown(
         )
     annotations = {
         **_without_pending_shutdown(snapshot),
-        ShutdownProgress.annotation: snapshot.shutdown_progress.with_attempts_reset().serialize(),
+        **snapshot.shutdown_progress.with_attempts_reset().changes_to(snapshot.slot),
     }
     body = {"metadata": {"annotations": annotations}}
     deps.client.patch(Node, snapshot.slot.name, snapshot.slot.namespace, MergePatch(body))

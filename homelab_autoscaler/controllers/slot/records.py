@@ -15,7 +15,7 @@ from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.depends_on import HostRecord
 from homelab_autoscaler.slot.device_conflicts import PowerDevices, device_record, find_device_conflicts
 from homelab_autoscaler.slot.power_test import PowerTest
-from homelab_autoscaler.slot.requests import StoredRequests, why_unreadable
+from homelab_autoscaler.slot.requests import StoredRequests
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
@@ -30,7 +30,7 @@ def store_records(deps: ControllerDependencies, cached: SlotSnapshot) -> bool:
     """Write all changes in one patch, and return whether there were any. A stale cache could undo a user's command."""
     snapshot = deps.uncached_snapshots.read(*cached.key) if _all_changes(deps, cached) else None
     if snapshot is not None:
-        patch_slot_records(deps.client, deps.recorder, snapshot.slot, _all_changes(deps, snapshot))
+        patch_slot_records(deps.client, snapshot.slot, _all_changes(deps, snapshot))
     return snapshot is not None
 
 
@@ -43,8 +43,7 @@ def _request_changes(deps: ControllerDependencies, snapshot: SlotSnapshot) -> di
     """Return the changes to the stored requests, and remove a power test that is over."""
     slot, record = snapshot.slot, updated_record(deps.request_input(snapshot))
     record = record.with_ended(_worth_keeping(deps, snapshot, record), snapshot.now)
-    changes = {} if why_unreadable(slot) else record.changes_to(slot)
-    return changes | (PowerTest.changes(slot, None) if is_test_over(snapshot) else {})
+    return record.changes_to(slot) | (PowerTest.changes(slot, None) if is_test_over(snapshot) else {})
 
 
 def _worth_keeping(deps: ControllerDependencies, snapshot: SlotSnapshot, current: StoredRequests) -> StoredRequests:

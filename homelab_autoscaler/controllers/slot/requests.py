@@ -25,7 +25,7 @@ from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
 from homelab_autoscaler.slot.power_test import PowerTest, is_under_test
-from homelab_autoscaler.slot.requests import StoredRequests, why_unreadable
+from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.ups.shedding import claim_to_shed
 
 if TYPE_CHECKING:
@@ -54,7 +54,7 @@ def sync_claim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResu
     if request is None or is_adopted:  # The claim follows from the stored adoption.
         adopted = replace(snapshot.stored_requests, adopted=True)
         adopted = adopted.with_ended(StoredRequests.read(snapshot.slot), snapshot.now)
-        patch_slot_records(deps.client, deps.recorder, snapshot.slot, adopted.changes_to(snapshot.slot))
+        patch_slot_records(deps.client, snapshot.slot, adopted.changes_to(snapshot.slot))
         return stop_and_requeue(deps, snapshot)
     due_at = claim_due_at(inputs)
     if due_at is not None and due_at <= snapshot.now:
@@ -69,7 +69,7 @@ def _awaits_adoption(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bo
     """Return whether to store an adoption first. After its first claim, a slot no longer counts as new."""
     record = snapshot.stored_requests
     inputs = GuardInput(Operation.SHUTDOWN_NODE, snapshot, deps.settings, deps.operator, "")
-    is_decided = record.adopted or record.untested or is_under_test(snapshot.slot) or why_unreadable(snapshot.slot)
+    is_decided = record.adopted or record.untested or is_under_test(snapshot.slot)
     is_postponed = (snapshot.freeze or snapshot.is_shed) and find_next_request(inputs.request_input) is None
     return snapshot.is_running and not is_decided and adoptable(inputs) is not None and not is_postponed
 

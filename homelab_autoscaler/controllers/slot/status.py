@@ -93,7 +93,7 @@ def report_node_retention(deps: ControllerDependencies, snapshot: SlotSnapshot) 
     if record is None or record.local_storage == finding:
         return result
     updated = replace(record, local_storage=finding).bounded()
-    patch_metadata(deps.client, snapshot.slot, {"annotations": updated.to_annotation()})
+    patch_metadata(deps.client, snapshot.slot, {"annotations": updated.changes_to(snapshot.slot)})
     return result | stop_and_requeue(deps, snapshot)
 
 
@@ -110,7 +110,7 @@ def copy_waits_to_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, re
 
 def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResult) -> StepResult:
     """Write the slot's phase and conditions: those that the steps put in `result`, and those computed here."""
-    slot = snapshot.slot
+    slot, freeze = snapshot.slot, snapshot.machine_freeze
     states = (
         conditions.autoscaler_condition(snapshot),
         conditions.exhausted_condition(snapshot, deps.settings),
@@ -133,6 +133,7 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
         capacity_mismatch_condition(snapshot),
         blocked_condition(snapshot),
         boot_failed_condition(snapshot),
+        new_condition(SlotCondition.NEEDS_HUMAN, True, freeze.cause, freeze.message) if freeze else None,
     )
     for warning in filter(None, warnings):
         publish_if_changed(deps, snapshot, warning, reason=warning.type)

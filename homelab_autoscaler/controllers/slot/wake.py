@@ -18,6 +18,7 @@ from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.table import blocks_repeated_startup, first_blocker
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command, uses_wake_on_lan
 from homelab_autoscaler.lifecycle.observation.boot import Records, with_startup
+from homelab_autoscaler.lifecycle.rules.throttle import has_boot_limit
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.power.request import PowerAction
@@ -50,7 +51,7 @@ def repeat_startup(deps: ControllerDependencies, cached: SlotSnapshot) -> StepRe
     last_at = job.metadata.creation_timestamp if job else claim.status.started_at or claim.metadata.creation_timestamp
     if last_at and (job or claim.is_starting_up) and abs(cached.now - last_at) < _INTERVAL:
         return StepResult(last_at + _INTERVAL)
-    with deps.circuit_lock if slot.spec.circuit else nullcontext():
+    with deps.circuit_lock if has_boot_limit(cached) else nullcontext():
         snapshot = deps.uncached_snapshots.read(*cached.key)
         if (
             snapshot is not None
@@ -84,7 +85,7 @@ def _may_wake(deps: ControllerDependencies, snapshot: SlotSnapshot, operator: Op
 
 def _replace_job(deps: ControllerDependencies, snapshot: SlotSnapshot, finished: Job | None) -> None:
     slot, options, record = snapshot.slot, deps.options.jobs, with_startup(snapshot.boot, snapshot, deps.settings)
-    patch_slot_records(deps.client, deps.recorder, slot, Records(record, snapshot.command).changes(slot))
+    patch_slot_records(deps.client, slot, Records(record, snapshot.command).changes(slot))
     if finished is not None:
         deps.jobs.delete(finished)
     command = build_power_command(slot, PowerAction.ON, options.driver_image(), keep_relay_on=True)

@@ -60,9 +60,9 @@ def fields_policy(install: InstallNamespaces) -> Policy:
             + changes_only(metadata_map("oldObject", "labels"), metadata_map("object", "labels"), [names.LABEL_LEADER]),
             f"the operator can change only the label {names.LABEL_LEADER} of a pod",
         ),
-        ("nodes",): require(
+        ("groups", "nodes"): require(
             f"{keeps_spec} && {changes_only_metadata('annotations', 'finalizers')}",
-            "the operator can change only the annotations, finalizers and status of a slot",
+            "the operator can change only the annotations, finalizers and status of a slot or Group",
         ),
         ("scheduledmachines",): require(
             f"{changes_only_metadata('annotations', 'finalizers')}"
@@ -86,7 +86,7 @@ def fields_policy(install: InstallNamespaces) -> Policy:
         rules=[
             resource_rule("admissionregistration.k8s.io", "validatingwebhookconfigurations", operations=["UPDATE"]),
             resource_rule("", "pods", operations=["UPDATE"]),
-            resource_rule(names.GROUP, "nodes", operations=["UPDATE"]),
+            resource_rule(names.GROUP, "groups", "nodes", operations=["UPDATE"]),
             resource_rule(fivespot.GROUP, "scheduledmachines", operations=["UPDATE"]),
             resource_rule("", "events", "serviceaccounts/token"),
         ],

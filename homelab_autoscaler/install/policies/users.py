@@ -49,12 +49,12 @@ _NAME: Final = f"{_EITHER}.metadata.name"
 _JSON_STRING: Final = r'"([^"\\]|\\.)*"'
 _FORCED_AT: Final = rf'"forcedAt"\s*:\s*({_JSON_STRING})?'
 _FLAT_OBJECT: Final = rf'\{{({_JSON_STRING}|[^{{}}"])*\}}'
-_SERIALIZED_REQUESTS: Final = (
-    rf'^(\{{("adopted":true,?)?("claim":{_JSON_STRING},?)?("claimExpiresAt":{_JSON_STRING},?)?'
-    rf'("off":{_FLAT_OBJECT},?)?("on":{_FLAT_OBJECT},?)?'
-    rf'("retryAfterClaim":{_JSON_STRING},?)?("scripts":\{{("\w{{4,}}":{_FLAT_OBJECT},?)*\}},?)?("untested":true)?\}})?$'
+_KNOWN_REQUESTS: Final = (
+    rf'^\{{("adopted":true,?)?("claim":{_JSON_STRING},?)?("claimExpiresAt":{_JSON_STRING},?)?'
+    rf'("off":{_FLAT_OBJECT},?)?("on":{_FLAT_OBJECT},?)?("paused":true,?)?'
+    rf'("retryAfterClaim":{_JSON_STRING},?)?("scripts":\{{("\w{{4,}}":{_FLAT_OBJECT},?)*\}},?)?("untested":true,?)?'
 )
-"""Matches the result of `StoredRequests.serialize`, or "". No key can repeat, and no script can have the ID `off`."""
+"""Matches the result of `StoredRequests.serialize` without its end. No key can repeat, and no script is named `off`."""
 
 
 def user_policies(install: InstallNamespaces) -> list[Policy]:
@@ -82,7 +82,11 @@ def _requests_policy(conditions: dict[str, str]) -> Policy:
         pattern = rf'"{flag}"\s*:\s*true'
         return f"(!variables.new.matches({pattern!r}) || variables.old.matches({pattern!r}))"
 
-    off, escaped_letter = rf'"off"\s*:\s*{_FLAT_OBJECT}', r"\\u00[4-7]"
+    def rest(text: str) -> str:
+        """Return what follows the known keys: the closing brace, after any keys of a newer version."""
+        return f"{text}.substring(size({text}.find({_KNOWN_REQUESTS!r})))"
+
+    off, escaped_letter = rf'"off"\s*:\s*{_FLAT_OBJECT}|"paused"\s*:\s*true', r"\\u00[4-7]"
     author_hint = _grant_hint("update", slots, "admin")
     return Policy(
         name=f"{MANAGER}-requests",
@@ -103,7 +107,7 @@ def _requests_policy(conditions: dict[str, str]) -> Policy:
             ),
             require(
                 f"variables.new == variables.old || !variables.new.matches({escaped_letter!r}) && "
-                f"(variables.isAuthor || variables.new.matches({_SERIALIZED_REQUESTS!r}))",
+                f"(variables.isAuthor || {rest('variables.new')} in ['', '}}', {rest('variables.old')}])",
                 f"you are not allowed to write the annotation {key} in this format. Use `homelab-autoscaler on`",
             ),
             require(

@@ -9,18 +9,16 @@ from homelab_autoscaler.lifecycle.rules import conditions
 from homelab_autoscaler.lifecycle.rules.earlier_boot import earlier_boot_deadline
 from homelab_autoscaler.lifecycle.rules.hosts import find_host_problem
 from homelab_autoscaler.lifecycle.rules.pause import cordon_pause_end, found_machine_running
+from homelab_autoscaler.lifecycle.rules.throttle import has_boot_limit
 from homelab_autoscaler.slot.depends_on import HOST_UNAVAILABLE
 from homelab_autoscaler.slot.paused_timers import PausedTimers
-from homelab_autoscaler.slot.requests import why_unreadable
 
 
 def not_woken(inputs: GuardInput) -> Blocked | None:
-    """Start a machine only on mains power, while a request that wakes it counts and all requests are readable."""
+    """Start a machine only on mains power, and while a request that wakes it counts."""
     slot, requests = inputs.snapshot.slot, inputs.request_input
     if cut := inputs.snapshot.power_cut:
         return Blocked("PowerCut", cut.message)
-    if problem := why_unreadable(slot):
-        return Blocked("RequestsUnreadable", f"the machine is not powered on, because {problem}")
     if requests.wakes:
         return None
     if not requests.counted:
@@ -88,5 +86,5 @@ def host_not_ready(inputs: GuardInput) -> Blocked | None:
 
 def startup_throttled(inputs: GuardInput) -> Blocked | None:
     """Respect the boot limit of the slot's electrical circuit."""
-    wait = inputs.operator.circuit_wait(inputs.snapshot) if inputs.snapshot.slot.spec.circuit else None
+    wait = inputs.operator.circuit_wait(inputs.snapshot) if has_boot_limit(inputs.snapshot) else None
     return replace(Blocked.from_condition(wait, inputs.retry_at), is_throttled=True) if wait else None

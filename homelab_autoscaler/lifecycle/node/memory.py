@@ -94,7 +94,7 @@ def mark_pool_member(removal_writer: NodeWriter, snapshot: SlotSnapshot, own_nod
 def remember_node(
     client: Client, recorder: EventRecorder, snapshot: SlotSnapshot, drivers: AbstractSet[str] | None = None
 ) -> None:
-    """Update the slot's record from its Node, if that changes the record. An unreadable record is discarded.
+    """Update the slot's record from its Node, if that changes the record.
 
     `drivers` are the DRA drivers that publish devices of the Node, or None if that is not known.
 
@@ -104,17 +104,10 @@ def remember_node(
     slot = snapshot.slot
     old = RememberedNode.read(slot)
     new = _updated_record(snapshot, old, drivers)
-    stored, value = slot.metadata.annotations.get(RememberedNode.annotation), new.serialize() if new else None
-    if value == stored:
+    if not (changes := RememberedNode.changes(slot, new)):
         return
-    patch_metadata(client, slot, {"annotations": {RememberedNode.annotation: value}})
-    if old is None and stored is not None:
-        message = (
-            f"annotation {RememberedNode.annotation} was invalid and has been discarded. Check the labels, "
-            f"taints and annotations of node {snapshot.node_name} when the machine is on"
-        )
-        recorder.event(slot, "Warning", events.ANNOTATION_UNREADABLE, message)
-    elif old and old.metadata_keys and snapshot.node and not _is_same_machine(old, snapshot.node):
+    patch_metadata(client, slot, {"annotations": changes})
+    if old and old.metadata_keys and snapshot.node and not _is_same_machine(old, snapshot.node):
         message = (
             f"node {snapshot.node_name} reports other hardware IDs than before, so it did not get the labels, taints "
             f"and annotations of the previous machine ({describe_keys(old.metadata_keys, len(old.metadata_keys))}). "

@@ -18,6 +18,7 @@ from homelab_api.v2alpha1 import (
 )
 from homelab_autoscaler.claim.stored_requests import current_requests
 from homelab_autoscaler.claim.take_back import find_responsible_claim
+from homelab_autoscaler.formats.version import awaits_conversion
 from homelab_autoscaler.lifecycle.observation.identity import IdentityCheck, foreign_namespace
 from homelab_autoscaler.phase import superseded_claims
 from homelab_autoscaler.phase.observation import Heartbeat, Liveness, Observation, observe, observe_probe
@@ -26,7 +27,13 @@ from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.depends_on import HostRecord
 from homelab_autoscaler.slot.device_conflicts import creation_order
-from homelab_autoscaler.slot.freeze import GROUP_MISSING, ActiveFreeze, FreezeCause, find_active_freeze
+from homelab_autoscaler.slot.freeze import (
+    GROUP_MISSING,
+    ActiveFreeze,
+    FreezeCause,
+    find_active_freeze,
+    find_machine_freeze,
+)
 from homelab_autoscaler.slot.future_times import SETTLE_TIME, is_far_ahead
 from homelab_autoscaler.slot.leftovers import describe_leftover
 from homelab_autoscaler.slot.power_cut import PowerCut, find_power_cut, unclaimed_since_resume
@@ -117,6 +124,11 @@ class SlotObjects:
         return describe_leftover(self.slot, self.claims)
 
     @property
+    def is_left_alone(self) -> bool:
+        """Whether the machine's claims and Node must not be changed, because its stored data cannot be used yet."""
+        return bool(self.leftover_message) or self.has_unreadable_record or awaits_conversion(self.slot)
+
+    @property
     def unsupported_spec(self) -> str:
         """A message about a field that this operator version cannot parse, or "".
 
@@ -143,7 +155,17 @@ class SlotObjects:
         """The freeze that forbids powering, draining and cordoning the machine, or None."""
         if self.group is None:
             return GROUP_MISSING
-        return find_active_freeze(self.group, self.now) or self.clock_freeze
+        return find_active_freeze(self.group, self.now) or self.machine_freeze or self.clock_freeze
+
+    @cached_property
+    def machine_freeze(self) -> ActiveFreeze | None:
+        """The freeze of a machine that is paused or has an unreadable record, or None."""
+        return find_machine_freeze(self.slot, self.claims)
+
+    @property
+    def has_unreadable_record(self) -> bool:
+        """Whether the machine's state is unknown, so that the controllers must store nothing about it."""
+        return self.machine_freeze is not None and self.machine_freeze.cause is FreezeCause.RECORD_UNREADABLE
 
     @cached_property
     def clock_freeze(self) -> ActiveFreeze | None:

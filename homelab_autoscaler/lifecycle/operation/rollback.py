@@ -53,7 +53,7 @@ def uncount_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> None:
     slot = deps.locks.latest_slot(snapshot.slot)
     record = ShutdownProgress.read(slot)
     if record.last_attempt_job_name == job.name:
-        deps.locks.acquire(slot, LockKind.SCALE_DOWN, record.without_attempt().to_annotation())
+        deps.locks.acquire(slot, LockKind.SCALE_DOWN, record.without_attempt().changes_to(slot))
 
 
 def abort(deps: Dependencies, snapshot: SlotSnapshot, reason: str = "") -> None:
@@ -109,7 +109,7 @@ def pause_drain(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
         return False
     if snapshot.unrecorded_shutdown_job is not None or snapshot.missing_shutdown_job:
         return False  # The drain is over.
-    annotations = snapshot.shutdown_progress.with_drain_paused().to_annotation()
+    annotations = snapshot.shutdown_progress.with_drain_paused().changes_to(snapshot.slot)
     patch_metadata(deps.client, snapshot.slot, {"annotations": annotations})
     return True
 
@@ -123,7 +123,7 @@ def unlock_as_aborted(deps: Dependencies, snapshot: SlotSnapshot, job_name: str 
     record = ShutdownProgress.read(slot)
     if job_name and record.in_progress and record.job_name != job_name:
         return
-    deps.locks.release_and_annotate(slot, record.aborted().to_annotation() if record.in_progress else {})
+    deps.locks.release_and_annotate(slot, record.aborted().changes_to(slot) if record.in_progress else {})
 
 
 def cancel_pending_shutdown(deps: Dependencies, snapshot: SlotSnapshot, startup: Job) -> None:

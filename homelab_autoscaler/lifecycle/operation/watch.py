@@ -64,7 +64,7 @@ def stop_job_if_obsolete(deps: Dependencies, uncached: SlotSnapshot) -> None:
         return
 
     def store(record: ShutdownProgress) -> None:
-        patch_metadata(deps.client, uncached.slot, {"annotations": record.to_annotation()})
+        patch_metadata(deps.client, uncached.slot, {"annotations": record.changes_to(uncached.slot)})
 
     is_shutdown = job_type(job) == names.JOB_TYPE_SHUTDOWN
     reason = _guard_message(deps.operator, deps.settings, uncached, job)

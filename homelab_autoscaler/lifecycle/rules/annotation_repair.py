@@ -1,4 +1,4 @@
-"""Rebuilds the operator's slot annotations when they are corrupted or removed.
+"""Rebuilds the operator's slot annotations when they are removed, and the end of a grace period that is invalid.
 
 Treating such an annotation as empty could power a machine off in front of its owner, or hide a shutdown Job. The safest
 value is therefore derived from what is still known.
@@ -22,25 +22,25 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
 
 
-def find_repairs(snapshot: SlotSnapshot, settings: Settings) -> dict[str, str]:
+def find_repairs(snapshot: SlotSnapshot, settings: Settings) -> dict[str, str | None]:
     """Return the new value of each annotation that needs a repair."""
     return _repair_progress(snapshot) | _repair_return_grace(snapshot, settings)
 
 
-def _repair_progress(snapshot: SlotSnapshot) -> dict[str, str]:
+def _repair_progress(snapshot: SlotSnapshot) -> dict[str, str | None]:
     """Replace a lost progress record. If the slot is locked for a shutdown, its Job is assumed to have existed."""
-    slot, raw = snapshot.slot, snapshot.slot.metadata.annotations.get(ShutdownProgress.annotation)
+    slot = snapshot.slot
     sequence, lock, record = last_shutdown_sequence(snapshot), read_lock(slot), ShutdownProgress()
-    if (raw is None and not sequence) or ShutdownProgress.parse(raw or "") is not None:
+    if ShutdownProgress.annotation in slot.metadata.annotations or not sequence:
         return {}
     if lock is not None and lock.kind == LockKind.SCALE_DOWN:
         name, uid = shutdown_job_name(slot, sequence), snapshot.owning_claim.uid if snapshot.owning_claim else ""
         record = ShutdownProgress(job_name=name, claim_uid=uid, in_progress=True, last_attempt_job_name=name)
     # With a sequence number, a `power-off-command` that was lost too counts as unknown.
-    return record.to_annotation() | ({names.ANNOTATION_SHUTDOWN_SEQUENCE: str(sequence)} if sequence else {})
+    return record.changes_to(slot) | {names.ANNOTATION_SHUTDOWN_SEQUENCE: str(sequence)}
 
 
-def _repair_return_grace(snapshot: SlotSnapshot, settings: Settings) -> dict[str, str]:
+def _repair_return_grace(snapshot: SlotSnapshot, settings: Settings) -> dict[str, str | None]:
     """Restart the return grace period if its end is unparsable or implausibly far in the future."""
     raw, now = snapshot.slot.metadata.annotations.get(names.ANNOTATION_RETURN_UNTIL), snapshot.now
     until = now if raw is None else annotation_values.read_time(raw)

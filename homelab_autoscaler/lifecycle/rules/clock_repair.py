@@ -27,16 +27,16 @@ if TYPE_CHECKING:
     from homelab_autoscaler.slot.record import Record
 
 
-def restarted_waits(snapshot: SlotSnapshot, settings: Settings) -> dict[str, str]:
+def restarted_waits(snapshot: SlotSnapshot, settings: Settings) -> dict[str, str | None]:
     """Return the annotations that restart the waits which a jump of the clock has cut short."""
     jump, slot, changes = snapshot.clock_jump, snapshot.slot, {}
     if jump is None:
         return {}
     boot, command = Boot.read(slot), PowerOffCommand.read(slot)
     if jump.skipped_since(boot.since) and replace(snapshot, now=jump.before).kept_on_until:
-        changes |= replace(boot, since=jump.after).to_annotation()
+        changes |= replace(boot, since=jump.after).changes_to(slot)
     if jump.skipped_since(command.at, within=timedelta(seconds=settings.take_back_wait)):
-        changes |= replace(command, at=jump.after).to_annotation()
+        changes |= replace(command, at=jump.after).changes_to(slot)
     grace, grace_end = timedelta(seconds=settings.return_grace), return_grace_end(slot)
     if grace_end and jump.skipped_since(grace_end - grace, within=grace):
         changes[names.ANNOTATION_RETURN_UNTIL] = format_time(jump.after + grace)
@@ -51,12 +51,12 @@ def plan_slot_rewind(snapshot: SlotSnapshot) -> dict[datetime, datetime]:
 
 def rewound_annotations(
     snapshot: SlotSnapshot, plan: Mapping[datetime, datetime], settings: Settings
-) -> dict[str, str]:
+) -> dict[str, str | None]:
     """Return the annotations whose events the plan moves, or that have an end which the operator set too far ahead."""
     now, changes = snapshot.now.replace(microsecond=0), {}
     for record in _read_records(snapshot.slot):
         if (corrected := _corrected(record, plan, now, settings)) != record:
-            changes |= corrected.to_annotation()
+            changes |= corrected.changes_to(snapshot.slot)
     grace_limit = now + timedelta(seconds=settings.return_grace)
     if plan and is_far_ahead(return_grace_end(snapshot.slot), grace_limit):
         changes[names.ANNOTATION_RETURN_UNTIL] = format_time(grace_limit)

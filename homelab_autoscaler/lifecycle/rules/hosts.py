@@ -25,7 +25,6 @@ from homelab_autoscaler.lifecycle.rules.requests import MachineRequest
 from homelab_autoscaler.slot.depends_on import describe_cycle, reported_host_problem
 from homelab_autoscaler.slot.harmless_startup import can_wake_again
 from homelab_autoscaler.slot.power_test import is_under_test
-from homelab_autoscaler.slot.requests import why_unreadable
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -137,7 +136,6 @@ def _requests_host(dependent: SlotSnapshot, inputs: RequestInput) -> bool:
         return not dependent.is_shed
     return wakes_machine(claim) and not (
         dependent.power_cut
-        or why_unreadable(dependent.slot)
         or dependent.freeze
         or any(entry.type in _CONFIG_ERRORS for entry in dependent.slot.status.conditions)
         or find_host_problem(dependent, inputs, except_host=inputs.snapshot.slot.name)

@@ -28,7 +28,6 @@ from homelab_autoscaler.phase import has_foreign_cordon, has_lasting_cordon
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.paused_timers import NodeWait, PausedTimers
-from homelab_autoscaler.slot.requests import why_unreadable
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
@@ -88,8 +87,11 @@ def updated_claim_pause(snapshot: SlotSnapshot, claim: NodeClaim, settings: Sett
     wait = _current_wait(snapshot, claim, window)
     # The end of each cause that applies now. None is an unknown end.
     ends = [snapshot.freeze.until] if snapshot.freeze is not None else []
-    is_boot_blocked = snapshot.power_cut is not None or why_unreadable(snapshot.slot)
-    if claim.is_starting_up and claim.status.power_requested_at is None and (is_boot_blocked or snapshot.awaited_host):
+    if (
+        claim.is_starting_up
+        and claim.status.power_requested_at is None
+        and (snapshot.power_cut or snapshot.awaited_host)
+    ):
         ends.append(None)
     if wait is not None and found_machine_running(snapshot):
         ends.append(wait.reboot_until)

@@ -15,6 +15,7 @@ from homelab_autoscaler.lifecycle.rules import conditions
 from homelab_autoscaler.lifecycle.rules.earlier_boot import was_superseded_during_boot
 from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.job_identity import job_slot_name, job_type, slot_of_probe
+from homelab_autoscaler.slot.serial_boots import SerialBoots, boots_serially
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -27,6 +28,11 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
 
 
+def has_boot_limit(snapshot: SlotSnapshot) -> bool:
+    """Return whether the machine's startup may have to wait for other boots."""
+    return snapshot.slot.spec.circuit is not None or boots_serially(snapshot.slot, snapshot.group)
+
+
 def find_circuit_wait(
     snapshot: SlotSnapshot, settings: Settings, jobs: Sequence[Job], claims: Iterable[NodeClaim], slots: Iterable[Node]
 ) -> Condition | None:
@@ -35,13 +41,37 @@ def find_circuit_wait(
     It waits if the other machines that are booting, or are waiting with an older claim, use up the limit.
     A wake Job counts as a boot for as long as it exists. `jobs`, `claims` and `slots` are those of all pools.
     """
-    circuit, own_claim, now = snapshot.slot.spec.circuit, snapshot.owning_claim, snapshot.now
-    assert circuit is not None
-    limit, others = circuit.max_booting, {}
-    for slot in slots:
-        if slot.spec.circuit and slot.spec.circuit.name == circuit.name and slot.uid != snapshot.slot.uid:
-            limit = min(limit, slot.spec.circuit.max_booting)
-            others[slot.namespace, slot.name] = slot
+    slot, circuit = snapshot.slot, snapshot.slot.spec.circuit
+    others = [other for other in slots if other.uid != slot.uid]
+    ahead = _slots_ahead(snapshot, settings, jobs, claims, others)
+    if boots_serially(slot, snapshot.group) and any(
+        (o.namespace, o.group) == (slot.namespace, slot.group) for o in ahead
+    ):
+        message = (
+            f"waiting for another machine of pool {slot.group}, which boots one machine at a time. To change that, set "
+            f"a new spec.circuit on its slots, or remove the annotation {SerialBoots.annotation} from its Group"
+        )
+        return conditions.waiting(conditions.CIRCUIT_BUSY, message)
+    if circuit is None:
+        return None
+    limits = {
+        o.uid: o.spec.circuit.max_booting for o in others if o.spec.circuit and o.spec.circuit.name == circuit.name
+    }
+    limit = min([circuit.max_booting, *limits.values()])
+    message = (
+        f'waiting for another machine on circuit "{circuit.name}" to finish booting (spec.circuit.maxBooting is '
+        f"{limit}). The machine that has waited longest boots next"
+    )
+    is_busy = sum(other.uid in limits for other in ahead) >= limit
+    return conditions.waiting(conditions.CIRCUIT_BUSY, message) if is_busy else None
+
+
+def _slots_ahead(
+    snapshot: SlotSnapshot, settings: Settings, jobs: Sequence[Job], claims: Iterable[NodeClaim], slots: Iterable[Node]
+) -> list[Node]:
+    """Return the slots whose machines are booting, or are waiting with an older claim."""
+    own_claim, now = snapshot.owning_claim, snapshot.now
+    others = {(slot.namespace, slot.name): slot for slot in slots}
     ahead = {(job.namespace, job_slot_name(job)) for job in jobs if _is_active_startup(job, now, settings)}
     waking = {key for job in jobs for key in slot_of_probe(job, names.JOB_TYPE_WAKE)}
     ahead |= {key for key in others if "/".join(key) in waking}
@@ -50,11 +80,7 @@ def find_circuit_wait(
         is_older = own_claim is not None and _age_order(claim, now) < _age_order(own_claim, now)
         if other and (_is_booting(claim, other, now, settings) or (is_older and _is_waiting(claim, other))):
             ahead.add(key)
-    message = (
-        f'waiting for another machine on circuit "{circuit.name}" to finish booting (spec.circuit.maxBooting is '
-        f"{limit}). The machine that has waited longest boots next"
-    )
-    return conditions.waiting(conditions.CIRCUIT_BUSY, message) if len(ahead & others.keys()) >= limit else None
+    return [slot for key, slot in others.items() if key in ahead]
 
 
 def _is_active_startup(job: Job, now: datetime, settings: Settings) -> bool:

@@ -16,7 +16,7 @@ from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.claim.validation import invalid_claim_fields
 from homelab_autoscaler.lifecycle.rules.requests import MachineRequest
 from homelab_autoscaler.slot.power_test import PowerTest, has_passed_test, power_test_advice
-from homelab_autoscaler.slot.requests import ENDED_SCRIPTS, On, why_unreadable
+from homelab_autoscaler.slot.requests import ENDED_SCRIPTS, On
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -28,10 +28,8 @@ if TYPE_CHECKING:
 
 
 def stored_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
-    """Yield the requests in the slot's record. An unreadable record or an invalid claim keeps a running machine on."""
+    """Yield the requests in the slot's record. An invalid claim keeps a running machine on."""
     snapshot, record = inputs.snapshot, updated_record(inputs)
-    if problem := why_unreadable(snapshot.slot):
-        yield MachineRequest(MANUAL, "unknown", wakes=False, end=f"while {problem}")
     claim = snapshot.live_claim
     if claim and any(invalid_claim_fields(claim)) and not On(claim.spec.expires_at).is_over(snapshot.now):
         end = f"until its invalid claim {claim.name} is deleted"

@@ -101,7 +101,7 @@ def lock_slot(ctx: TransitionContext) -> None:
         drain_start = snapshot.now.replace(microsecond=0)
     record = record.with_drain(drain_start, claim_drain_timeout(snapshot))
     if annotations or record != snapshot.shutdown_progress:
-        annotations |= record.to_annotation()
+        annotations |= record.changes_to(ctx.slot)
     # A kubelet that reports Ready=False may be starting, and may become Ready just before it shuts down.
     command = replace(snapshot.command, refused_at=None, node_before=node_marker(snapshot.node, "True", "Unknown"))
     if record.claim_uid != snapshot.shutdown_progress.claim_uid:
@@ -117,7 +117,7 @@ def lock_slot_for_job(ctx: TransitionContext) -> None:
     annotations: dict[str, str | None] = {}
     if snapshot.shutdown_progress.job_name != name:
         record = _started_record(ctx, name).with_drain(current_drain_start(snapshot), claim_drain_timeout(snapshot))
-        annotations |= record.to_annotation()
+        annotations |= record.changes_to(ctx.slot)
     _acquire_lock(ctx, annotations)
 
 
@@ -253,7 +253,7 @@ def _acquire_lock(ctx: TransitionContext, annotations: Mapping[str, str | None])
 
 def _write_record(ctx: TransitionContext, record: ShutdownProgress) -> None:
     """Write the record through `acquire`, which updates the slot lock and other annotations in one patch."""
-    ctx.slot = ctx.deps.locks.acquire(ctx.slot, LockKind.SCALE_DOWN, record.to_annotation())
+    ctx.slot = ctx.deps.locks.acquire(ctx.slot, LockKind.SCALE_DOWN, record.changes_to(ctx.slot))
 
 
 def _job_manifest(ctx: TransitionContext, name: str) -> JsonObject:

@@ -110,7 +110,7 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
         boot = boot if snapshot.has_booted_during(job) else replace(boot, manual=False, has_owner=False)
         command = _with_evidence(ctx, snapshot, command, result)
     progress = replace(snapshot.shutdown_progress, job_name=job.name).ended(ended_at, outcome, end.failure)
-    annotations = Records(boot, command).changes(slot) | progress.to_annotation() | _activity_changes(ctx, slot, job)
+    annotations = Records(boot, command).changes(slot) | progress.changes_to(slot) | _activity_changes(ctx, slot, job)
     ctx.deps.locks.release_and_annotate(slot, annotations)
 
 
@@ -173,4 +173,4 @@ def lost_job_changes(snapshot: SlotSnapshot, error: str) -> dict[str, str | None
     """Return the annotation changes that end the shutdown with an unknown result."""
     command = snapshot.command.after_job(Outcome.UNKNOWN, snapshot.now, error)
     progress = snapshot.shutdown_progress.ended(snapshot.now, Outcome.UNKNOWN)
-    return Records(snapshot.boot, command).changes(snapshot.slot) | progress.to_annotation()
+    return Records(snapshot.boot, command).changes(snapshot.slot) | progress.changes_to(snapshot.slot)

@@ -1,6 +1,7 @@
 """Reports invalid annotations on a slot and its related objects that the operator neither repairs nor removes.
 
-The reader of each annotation already falls back to a safe value. This module makes that visible.
+The reader of each annotation already falls back to a safe value. This module makes that visible. For records, see
+`slot/unreadable.py`.
 """
 
 from typing import TYPE_CHECKING, Any, Final
@@ -13,7 +14,6 @@ from homelab_api.v2alpha1 import Node, NodeClaim, SlotCondition
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.lifecycle.jobs.client import template_annotations
 from homelab_autoscaler.slot import annotation_values
-from homelab_autoscaler.slot.record import record_types
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
@@ -65,13 +65,8 @@ def _problems(noun: str, obj: KubeObject) -> Iterator[str]:
     on_template = template_annotations(obj) if isinstance(obj, Job) else {}
     for key, text in (*obj.metadata.annotations.items(), *on_template.items()):
         is_too_long = len(text) > annotation_values.MAX_JSON_LENGTH and key.startswith(_OWN_PREFIXES)
-        if is_too_long or _is_invalid_record(obj, key, text) or (key in checks and not checks[key](obj, text)):
+        if is_too_long or (key in checks and not checks[key](obj, text)):
             yield _describe(key, noun, obj, text)
-
-
-def _is_invalid_record(obj: KubeObject, key: str, text: str) -> bool:
-    record = record_types().get(key)
-    return record is not None and isinstance(obj, record.kind) and not record.repaired and not record.is_valid(text)
 
 
 def _abandon_problem(snapshot: SlotSnapshot) -> str:

@@ -15,15 +15,14 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import merge_conditions, without_conditions
-from homelab_api.v2alpha1 import SlotCondition
+from homelab_api.v2alpha1 import DisplayStatus, SlotCondition
 from homelab_autoscaler.claim.status import publish_condition_warnings
 from homelab_autoscaler.energy.record import record_energy
-from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.status.display_status import describe_status
 from homelab_autoscaler.lifecycle.status.ready_condition import ready_condition
 from homelab_autoscaler.phase import derive, expire_history, record_display_status, record_health, record_phase
 from homelab_autoscaler.runtime import ConflictError, patch_metadata
-from homelab_autoscaler.slot.record import record_types
+from homelab_autoscaler.slot.unreadable import why_format_unreadable
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -139,7 +138,11 @@ class SlotStatusWriter:
         """Patch the status with `fields` and the changed conditions, if there is anything. False on a conflict."""
         slot = snapshot.slot
         status = dict(fields)
-        if "phase" in fields or "powerState" in fields:
+        if why_format_unreadable(slot):  # Rewriting a list such as the history would drop its unknown entries.
+            status = (
+                {} if slot.status.display_status is DisplayStatus.PROBLEM else {"displayStatus": DisplayStatus.PROBLEM}
+            )
+        elif "phase" in fields or "powerState" in fields:
             # The energy record is only updated together with one of these fields.
             status |= record_energy(slot, self.metering.sample(snapshot))
         if conditions != slot.status.conditions:
@@ -153,13 +156,7 @@ class SlotStatusWriter:
         return True
 
 
-def patch_slot_records(client: Client, recorder: EventRecorder, slot: Node, changes: Mapping[str, str | None]) -> bool:
-    """Apply the result of `Record.changes`, and report each invalid value that this overwrites. Return False for {}."""
+def patch_slot_records(client: Client, slot: Node, changes: Mapping[str, str | None]) -> None:
+    """Apply the result of `Record.changes`, unless it is empty."""
     if changes:
         patch_metadata(client, slot, {"annotations": changes})
-    for key, value in changes.items():
-        record_type, stored = record_types().get(key), slot.metadata.annotations.get(key)
-        if record_type is not None and stored is not None and not record_type.is_valid(stored):
-            message = f"annotation {key} had an invalid value, so it was {'replaced' if value else 'removed'}"
-            recorder.event(slot, "Warning", events.ANNOTATION_UNREADABLE, message)
-    return bool(changes)

@@ -110,8 +110,12 @@ class Client:
             KindNotServedError: The API server does not serve the kind. The object may still exist.
             ApiError: The request failed for another reason.
         """
+        return self._decode(kind, self.get_json(kind, name, namespace))
+
+    def get_json(self, kind: type[KubeObject], name: str, namespace: str | None = None) -> JsonObject:
+        """Like `get`, but return the object's JSON, including the fields that its model lacks."""
         request_info = RequestInfo("get", kind, namespace or "", name)
-        return self._decode(kind, self._request_json(request_info, "GET", object_path(kind.resource, name, namespace)))
+        return self._request_json(request_info, "GET", object_path(kind.resource, name, namespace))
 
     def list[T: KubeObject](
         self,

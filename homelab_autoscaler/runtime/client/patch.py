@@ -1,4 +1,4 @@
-"""The four patch types of the Kubernetes API, and `merge`, which applies a merge patch locally.
+"""The four patch types of the Kubernetes API, and the functions that compute and apply a merge patch locally.
 
 A patch type is `repeatable` if it is idempotent, so that the client may send it again after a lost response.
 """
@@ -72,3 +72,12 @@ def merge(target: object, patch: object) -> object:
         else:
             result[key] = merge(result.get(key), value)
     return result
+
+
+def difference(old: JsonObject, new: JsonObject) -> JsonObject:
+    """Return the RFC 7386 patch that turns `old` into `new`. It is empty if they are equal."""
+    patch: JsonObject = dict.fromkeys(old.keys() - new.keys())
+    for key, value in new.items():
+        if value != (before := old.get(key)):
+            patch[key] = difference(before, value) if isinstance(before, dict) and isinstance(value, dict) else value
+    return patch

@@ -16,7 +16,7 @@ from homelab_autoscaler.actions.access import Access, required_access
 from homelab_autoscaler.install.permissions import WEB_ACCOUNT, WEB_ACCOUNT_PERMISSIONS, WEB_TOKEN_SECONDS
 from homelab_autoscaler.install.policies.users import KEEP_OFF, RECLAIM
 from homelab_autoscaler.runtime import ForbiddenError
-from homelab_autoscaler.slot.requests import StoredRequests, why_unreadable
+from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.web.auth.tokens import ClusterUser
 
 if TYPE_CHECKING:
@@ -83,11 +83,12 @@ def _needed_access(client: Client, request: RequestInfo, body: Any) -> list[tupl
 
 
 def _changes_off(slot: Node, patch: JsonObject) -> bool:
-    """Return whether a patch may set, change or clear *off*. A patch for another version of the slot would conflict."""
+    """Return whether a patch may change *off* or a pause. A patch for another version of the slot would conflict."""
     metadata = patch.get("metadata", {})
     new = StoredRequests.parse(metadata.get("annotations", {}).get(StoredRequests.annotation) or "{}")
-    is_known = "resourceVersion" in metadata and not why_unreadable(slot)
-    return new is None or not is_known or new.off != StoredRequests.read(slot).off
+    is_known = "resourceVersion" in metadata and not StoredRequests.is_damaged(slot)
+    old = StoredRequests.read(slot)
+    return new is None or not is_known or (new.off, new.paused) != (old.off, old.paused)
 
 
 def _may_return(request: Access, name: str) -> tuple[Access, Access]:

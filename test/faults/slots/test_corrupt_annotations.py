@@ -52,14 +52,13 @@ def test_shutdown_job_name_is_not_reused_when_sequence_number_is_corrupt(cluster
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("text", [None, "nonsense"])
-def test_running_shutdown_is_not_repeated_when_shutdown_record_is_corrupt(cluster, text):
+def test_running_shutdown_is_not_repeated_when_shutdown_record_is_removed(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.set_power_script("off", "m", seconds=60)
     cluster.delete_claim(claim)
     cluster.until("runs", lambda: "m-shutdown-1" in created_job_names(cluster), within=120)
-    cluster.annotate(cluster.slot(), {ShutdownProgress.annotation: text})
+    cluster.annotate(cluster.slot(), {ShutdownProgress.annotation: None})
     cluster.restart()
     cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=1200)
     assert cluster.commands() == ["on", "off"]
@@ -132,17 +131,6 @@ def test_abandon_annotation_without_uid_is_ignored_and_reports_expected_value(cl
     assert cluster.condition(cluster.slot(), SlotCondition.ANNOTATION_UNREADABLE) is None
 
 
-def test_each_repaired_record_is_overwritten_and_reported_once(cluster):
-    cluster.add_machine()
-    cluster.run(5)
-    keys = [key for key, record_type in record_types().items() if record_type.repaired]
-    cluster.annotate(cluster.slot(), dict.fromkeys(keys, "nonsense"))
-    cluster.run(60)
-    assert "nonsense" not in cluster.slot().metadata.annotations.values()
-    assert {key: len(unreadable_events(cluster, key)) for key in keys} == dict.fromkeys(keys, 1)
-    assert cluster.commands() == []
-
-
 def hostile_annotations(text):
     """Return every annotation of the operator that a user may set on any object, with a shared size of 200 KB."""
     excluded = {*operator_only_annotations(), names.ANNOTATION_FAKE_NODE_REASON}  # The last key is never stored.
@@ -174,7 +162,7 @@ def test_hostile_annotation_is_named_in_a_short_event_and_leaves_the_machine_on(
         {"slot": cluster.slot(), "claim": claim, "job": cluster.jobs()[0]}[kind], {key: HOSTILE_VALUES[value]}
     )
     cluster.run(60)
-    assert 0 < sum(len(event.message) for event in unreadable_events(cluster, key)) < 800
+    assert 0 < sum(len(event.message) for event in cluster.reported if key in event.message) < 800
     assert (cluster.phase(claim), cluster.commands()) == ("ready", ["on"])
 
 
@@ -220,14 +208,13 @@ def test_long_probe_request_is_answered_once(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("text", [None, "nonsense"])
 @pytest.mark.parametrize("record", [Boot, PowerOffCommand])
-def test_lost_record_is_reported_once_with_a_command_and_powers_nothing_off(cluster, record, text):
+def test_lost_record_is_reported_once_with_a_command_and_powers_nothing_off(cluster, record):
     cluster.add_machine(boot_seconds=3)
     cluster.delete_claim(cluster.claim_and_wait_until_ready())
     cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     cluster.claim_and_wait_until_ready()
-    cluster.annotate(cluster.slot(), {record.annotation: text})
+    cluster.annotate(cluster.slot(), {record.annotation: None})
     cluster.run(900)
     (event,) = (entry for entry in cluster.reported if entry.reason == "AnnotationUnreadable")
     assert record.annotation in event.message

@@ -71,11 +71,17 @@ def test_valid_annotations_are_not_repaired(make_snapshot, settings, annotations
     ],
     ids=lambda text: text[:24],
 )
-def test_corrupt_shutdown_progress_is_reset_and_running_job_is_still_monitored(
-    make_snapshot, make_shutdown_job, settings, text
+def test_damaged_shutdown_progress_is_not_repaired(make_snapshot, settings, text):
+    snapshot = make_snapshot({ShutdownProgress.annotation: text, names.ANNOTATION_SHUTDOWN_SEQUENCE: "3"})
+    assert snapshot.has_unreadable_record
+    assert find_repairs(snapshot, settings) == {}
+
+
+def test_removed_shutdown_progress_is_reset_and_running_job_is_still_monitored(
+    make_snapshot, make_shutdown_job, settings
 ):
     job = make_shutdown_job(3, -100, owner="uid-worker-01")
-    annotations = {ShutdownProgress.annotation: text, names.ANNOTATION_SHUTDOWN_SEQUENCE: "3"}
+    annotations = {names.ANNOTATION_SHUTDOWN_SEQUENCE: "3"}
     found = find_repairs(make_snapshot(annotations, jobs=[job]), settings)
     assert ShutdownProgress.parse(found[ShutdownProgress.annotation]) == ShutdownProgress()
     assert make_snapshot(annotations | found, jobs=[job]).unrecorded_shutdown_job == job

@@ -16,9 +16,11 @@ rules:
       - infra.homecluster.dev
     resources:
       - groups
+      - nodes
     verbs:
       - get
       - list
+      - patch
       - watch
   - apiGroups:
       - infra.homecluster.dev
@@ -29,15 +31,6 @@ rules:
       - nodereclaims/status
     verbs:
       - patch
-  - apiGroups:
-      - infra.homecluster.dev
-    resources:
-      - nodes
-    verbs:
-      - get
-      - list
-      - patch
-      - watch
   - apiGroups:
       - infra.homecluster.dev
     resources:
@@ -69,6 +62,7 @@ rules:
     resources:
       - scheduledmachines
     verbs:
+      - get
       - list
       - patch
       - watch

@@ -5,7 +5,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '18'
+    homelab-autoscaler.dev/schema: '19'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -113,6 +113,11 @@ spec:
                   default: true
                   description: 'Keep a machine on if it is already running when its slot is created. If false, it is powered off.'
                   type: boolean
+                bootSpacing:
+                  description: 'Retired. Only an upgrade reads this field.'
+                  maxLength: 32
+                  pattern: '^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'
+                  type: string
                 drain:
                   default: {}
                   description: 'How a node is drained before its machine is powered off.'
@@ -730,6 +735,8 @@ spec:
                 - fieldPath: '.nodeTaints'
                   message: 'a taint is in both nodeTaints and nodeReadinessTaints, so the node would never become ready: remove it from one of the two lists'
                   rule: '!has(self.nodeTaints) || !has(self.nodeReadinessTaints) || self.nodeTaints.all(taint, !self.nodeReadinessTaints.exists(other, other.key == taint.key && other.effect == taint.effect))'
+                - message: 'spec.bootSpacing has no effect any more: remove it, and set spec.circuit on the slots instead'
+                  rule: '!has(self.bootSpacing) || has(oldSelf.bootSpacing) && self.bootSpacing == oldSelf.bootSpacing'
             status:
               default:
                 observedGeneration: -1
@@ -917,7 +924,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '18'
+    homelab-autoscaler.dev/schema: '19'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1363,7 +1370,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '18'
+    homelab-autoscaler.dev/schema: '19'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1547,7 +1554,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '18'
+    homelab-autoscaler.dev/schema: '19'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1999,6 +2006,9 @@ spec:
                     - key
                     - effect
                   x-kubernetes-list-type: map
+                paused:
+                  description: 'Retired. Only an upgrade reads this field.'
+                  type: boolean
                 power:
                   description: 'Built-in power drivers. Power-on and power-off each need either a driver or a custom pod.'
                   properties:
@@ -6581,6 +6591,8 @@ spec:
                 - fieldPath: '.allowControlPlane'
                   message: 'allowControlPlane needs a Kubernetes node: remove it from a slot that has a probe'
                   rule: '!has(self.probe) || !has(self.allowControlPlane) || !self.allowControlPlane'
+                - message: 'spec.paused has no effect any more: remove it, and run `homelab-autoscaler off` or `freeze` instead'
+                  rule: '!has(self.paused) || has(oldSelf.paused) && self.paused == oldSelf.paused'
             status:
               default:
                 observedGeneration: -1
@@ -7158,7 +7170,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '18'
+    homelab-autoscaler.dev/schema: '19'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -7406,7 +7418,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '18'
+    homelab-autoscaler.dev/schema: '19'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -8180,6 +8192,11 @@ spec:
                   type: object
                 shutdownStartedAt:
                   description: 'When the current grace period started.'
+                  format: date-time
+                  maxLength: 64
+                  type: string
+                skipUntil:
+                  description: 'Retired. Only an upgrade reads this field.'
                   format: date-time
                   maxLength: 64
                   type: string
@@ -8988,6 +9005,11 @@ spec:
                   format: date-time
                   maxLength: 64
                   type: string
+                skipUntil:
+                  description: 'Retired. Only an upgrade reads this field.'
+                  format: date-time
+                  maxLength: 64
+                  type: string
                 spotSchedule:
                   description: 'The last known answer of the schedule provider. Only set if `spec.schedule` is a reference.'
                   properties:
@@ -9045,7 +9067,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '18'
+    homelab-autoscaler.dev/schema: '19'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}

@@ -59,9 +59,11 @@ rules:
       - infra.homecluster.dev
     resources:
       - groups
+      - nodes
     verbs:
       - get
       - list
+      - patch
       - watch
   - apiGroups:
       - infra.homecluster.dev
@@ -72,15 +74,6 @@ rules:
       - nodereclaims/status
     verbs:
       - patch
-  - apiGroups:
-      - infra.homecluster.dev
-    resources:
-      - nodes
-    verbs:
-      - get
-      - list
-      - patch
-      - watch
   - apiGroups:
       - infra.homecluster.dev
     resources:
@@ -112,6 +105,7 @@ rules:
     resources:
       - scheduledmachines
     verbs:
+      - get
       - list
       - patch
       - watch

@@ -820,6 +820,7 @@ spec:
         operations:
           - UPDATE
         resources:
+          - groups
           - nodes
         scope: '*'
       - apiGroups:
@@ -849,8 +850,8 @@ spec:
     - expression: '!(request.resource.resource in [''pods'']) || (variables.new.spec == variables.old.spec && dyn(object.metadata).all(key, key in [''labels'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''labels'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && (object != null && has(object.metadata.labels) ? object.metadata.labels : {}).all(key, key in [''infra.homecluster.dev/leader''] || key in (oldObject != null && has(oldObject.metadata.labels) ? oldObject.metadata.labels : {}) && (oldObject != null && has(oldObject.metadata.labels) ? oldObject.metadata.labels : {})[key] == (object != null && has(object.metadata.labels) ? object.metadata.labels : {})[key]) && (oldObject != null && has(oldObject.metadata.labels) ? oldObject.metadata.labels : {}).all(key, key in [''infra.homecluster.dev/leader''] || key in (object != null && has(object.metadata.labels) ? object.metadata.labels : {})))'
       message: 'the operator can change only the label infra.homecluster.dev/leader of a pod'
       reason: Forbidden
-    - expression: '!(request.resource.resource in [''nodes'']) || (variables.new.spec == variables.old.spec && dyn(object.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)))'
-      message: 'the operator can change only the annotations, finalizers and status of a slot'
+    - expression: '!(request.resource.resource in [''groups'', ''nodes'']) || (variables.new.spec == variables.old.spec && dyn(object.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)))'
+      message: 'the operator can change only the annotations, finalizers and status of a slot or Group'
       reason: Forbidden
     - expression: '!(request.resource.resource in [''scheduledmachines'']) || (dyn(object.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && variables.new.spec.all(key, key in [''enabled'', ''schedule''] || key in variables.old.spec && variables.old.spec[key] == variables.new.spec[key]) && variables.old.spec.all(key, key in [''enabled'', ''schedule''] || key in variables.new.spec) && variables.new.spec.schedule.all(key, key in [''enabled''] || key in variables.old.spec.schedule && variables.old.spec.schedule[key] == variables.new.spec.schedule[key]) && variables.old.spec.schedule.all(key, key in [''enabled''] || key in variables.new.spec.schedule) && (variables.old.spec.enabled || !variables.new.spec.enabled) && (variables.old.spec.schedule.enabled || !variables.new.spec.schedule.enabled))'
       message: 'in the spec of a ScheduledMachine, the operator can only set enabled and schedule.enabled to false'
@@ -1479,7 +1480,7 @@ spec:
     - expression: 'variables.isAuthor || dyn(object.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && has(object.spec) == has(oldObject.spec) && (!has(object.spec) || object.spec == oldObject.spec) && (variables.before == variables.after ? [] : variables.after.filter(key, !(key in variables.before) || variables.before[key] != variables.after[key]) + variables.before.filter(key, !(key in variables.after))).all(key, key == ''infra.homecluster.dev/requests'')'
       message: 'you are not allowed to change this slot, except its annotation infra.homecluster.dev/requests. Grant the RBAC verb "update" on "nodes", for example with the ClusterRole homelab-autoscaler-admin'
       reason: Forbidden
-    - expression: 'variables.new == variables.old || !variables.new.matches(''\\\\u00[4-7]'') && (variables.isAuthor || variables.new.matches(''^(\\{("adopted":true,?)?("claim":"([^"\\\\]|\\\\.)*",?)?("claimExpiresAt":"([^"\\\\]|\\\\.)*",?)?("off":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("on":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("retryAfterClaim":"([^"\\\\]|\\\\.)*",?)?("scripts":\\{("\\w{4,}":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)*\\},?)?("untested":true)?\\})?$''))'
+    - expression: 'variables.new == variables.old || !variables.new.matches(''\\\\u00[4-7]'') && (variables.isAuthor || variables.new.substring(size(variables.new.find(''^\\{("adopted":true,?)?("claim":"([^"\\\\]|\\\\.)*",?)?("claimExpiresAt":"([^"\\\\]|\\\\.)*",?)?("off":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("on":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("paused":true,?)?("retryAfterClaim":"([^"\\\\]|\\\\.)*",?)?("scripts":\\{("\\w{4,}":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)*\\},?)?("untested":true,?)?''))) in ['''', ''}'', variables.old.substring(size(variables.old.find(''^\\{("adopted":true,?)?("claim":"([^"\\\\]|\\\\.)*",?)?("claimExpiresAt":"([^"\\\\]|\\\\.)*",?)?("off":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("on":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("paused":true,?)?("retryAfterClaim":"([^"\\\\]|\\\\.)*",?)?("scripts":\\{("\\w{4,}":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)*\\},?)?("untested":true,?)?'')))])'
       message: 'you are not allowed to write the annotation infra.homecluster.dev/requests in this format. Use `homelab-autoscaler on`'
       reason: Forbidden
     - expression: 'oldObject == null || (!variables.new.matches(''"adopted"\\s*:\\s*true'') || variables.old.matches(''"adopted"\\s*:\\s*true''))'
@@ -1491,7 +1492,7 @@ spec:
     - expression: 'variables.new.findAll(''"forcedAt"\\s*:\\s*("([^"\\\\]|\\\\.)*")?'').all(at, at in variables.old.findAll(''"forcedAt"\\s*:\\s*("([^"\\\\]|\\\\.)*")?'')) || authorizer.group(''infra.homecluster.dev'').resource(''nodeclaims'').namespace(request.namespace).check(''force'').allowed()'
       message: 'you are not allowed to force a shutdown. Grant the RBAC verb "force" on "nodeclaims", for example with the ClusterRole homelab-autoscaler-admin'
       reason: Forbidden
-    - expression: 'variables.isAuthor || variables.new.findAll(''"off"\\s*:\\s*\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\}'') == variables.old.findAll(''"off"\\s*:\\s*\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\}'') || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object != null ? object : oldObject).metadata.name).check(''keep-off'').allowed()'
+    - expression: 'variables.isAuthor || variables.new.findAll(''"off"\\s*:\\s*\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\}|"paused"\\s*:\\s*true'') == variables.old.findAll(''"off"\\s*:\\s*\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\}|"paused"\\s*:\\s*true'') || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object != null ? object : oldObject).metadata.name).check(''keep-off'').allowed()'
       message: 'you are not allowed to set or replace the mode off. Grant the RBAC verb "keep-off" on "nodes", for example with the ClusterRole homelab-autoscaler-admin'
       reason: Forbidden
   variables:
@@ -1755,6 +1756,39 @@ spec:
       reason: Forbidden
     - expression: '!(''infra.homecluster.dev/wake-backoff'' in variables.after) || ''infra.homecluster.dev/wake-backoff'' in variables.before && variables.before[''infra.homecluster.dev/wake-backoff''] == variables.after[''infra.homecluster.dev/wake-backoff'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/wake-backoff. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/local-storage'' in variables.after) || ''infra.homecluster.dev/local-storage'' in variables.before && variables.before[''infra.homecluster.dev/local-storage''] == variables.after[''infra.homecluster.dev/local-storage'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/local-storage. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/machine-identity'' in variables.after) || ''infra.homecluster.dev/machine-identity'' in variables.before && variables.before[''infra.homecluster.dev/machine-identity''] == variables.after[''infra.homecluster.dev/machine-identity'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/machine-identity. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/maintenance-record'' in variables.after) || ''infra.homecluster.dev/maintenance-record'' in variables.before && variables.before[''infra.homecluster.dev/maintenance-record''] == variables.after[''infra.homecluster.dev/maintenance-record'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/maintenance-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/manual-request'' in variables.after) || ''infra.homecluster.dev/manual-request'' in variables.before && variables.before[''infra.homecluster.dev/manual-request''] == variables.after[''infra.homecluster.dev/manual-request'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/manual-request. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/moved-pods'' in variables.after) || ''infra.homecluster.dev/moved-pods'' in variables.before && variables.before[''infra.homecluster.dev/moved-pods''] == variables.after[''infra.homecluster.dev/moved-pods'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/moved-pods. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/pending-shutdown'' in variables.after) || ''infra.homecluster.dev/pending-shutdown'' in variables.before && variables.before[''infra.homecluster.dev/pending-shutdown''] == variables.after[''infra.homecluster.dev/pending-shutdown'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/pending-shutdown. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/power-on-record'' in variables.after) || ''infra.homecluster.dev/power-on-record'' in variables.before && variables.before[''infra.homecluster.dev/power-on-record''] == variables.after[''infra.homecluster.dev/power-on-record'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/power-on-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/shared-devices'' in variables.after) || ''infra.homecluster.dev/shared-devices'' in variables.before && variables.before[''infra.homecluster.dev/shared-devices''] == variables.after[''infra.homecluster.dev/shared-devices'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/shared-devices. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/shed-claim'' in variables.after) || ''infra.homecluster.dev/shed-claim'' in variables.before && variables.before[''infra.homecluster.dev/shed-claim''] == variables.after[''infra.homecluster.dev/shed-claim'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/shed-claim. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/shutdown-record'' in variables.after) || ''infra.homecluster.dev/shutdown-record'' in variables.before && variables.before[''infra.homecluster.dev/shutdown-record''] == variables.after[''infra.homecluster.dev/shutdown-record'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/shutdown-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/standing-request'' in variables.after) || ''infra.homecluster.dev/standing-request'' in variables.before && variables.before[''infra.homecluster.dev/standing-request''] == variables.after[''infra.homecluster.dev/standing-request'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/standing-request. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
   variables:
     - expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'

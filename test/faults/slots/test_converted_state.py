@@ -1,0 +1,157 @@
+"""What version 0.4.0 stored keeps its effect on the machines. `test/upgrade` runs that version itself."""
+
+import json
+from datetime import timedelta
+
+import pytest
+from virtual.queries import is_off_and_idle
+
+from homelab_api import names
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import DisplayStatus, Group, Node, SlotCondition
+from homelab_autoscaler.actions import modes
+from homelab_autoscaler.actions.base import Actor
+from homelab_autoscaler.actions.errors import ActionError, MachineSkippedError
+from homelab_autoscaler.runtime import InvalidError, MergePatch
+from homelab_autoscaler.slot.remembered_node import RememberedNode, StorageReason
+from homelab_autoscaler.slot.requests import Mode, current_mode
+from homelab_autoscaler.slot.serial_boots import SerialBoots
+
+ALL_DAY = {"windows": [{"from": "08:00", "to": "20:00"}]}
+LONGHORN = {"reason": "StorageDriver", "detail": "it runs the driver driver.longhorn.io"}
+
+
+def store_in_format_1(cluster, records, machine="m", *, keep=("remembered-node", "shutdown-sequence")):
+    """Stop the operator, and replace the slot's records."""
+    cluster.kill_operator()
+    slot = cluster.slot(machine)
+    removed = {key: None for key in slot.metadata.annotations if key.partition("/")[2] not in keep}
+    texts = {name: value if isinstance(value, str) else json.dumps(value) for name, value in records.items()}
+    cluster.annotate(slot, removed | {f"{names.GROUP}/{name}": text for name, text in texts.items()})
+
+
+def in_minutes(cluster, minutes):
+    return format_time(cluster.clock.now().replace(microsecond=0) + timedelta(minutes=minutes))
+
+
+def alice(cluster):
+    return Actor(cluster.client, cluster.clock, "alice")
+
+
+@pytest.mark.parametrize("form", ["{until}", '{{"by":"bob","until":"{until}"}}'], ids=["time", "record"])
+def test_kept_off_machine_stays_off_in_an_open_window_until_the_same_end(cluster, form):
+    cluster.add_machine(boot_seconds=3)
+    store_in_format_1(cluster, {"keep-off": form.format(until=in_minutes(cluster, 5))})
+    cluster.apply_schedule(schedule=ALL_DAY)
+    cluster.start()
+    cluster.run(290)
+    assert cluster.commands() == []
+    cluster.until("on", lambda: cluster.commands() == ["on"], within=30)
+
+
+def test_command_does_not_change_a_slot_that_is_not_converted_yet(cluster):
+    cluster.add_machine()
+    store_in_format_1(cluster, {"keep-off": "true"})
+    with pytest.raises(ActionError, match="Upgrade the operator"):
+        modes.set_auto(alice(cluster), cluster.slot())
+
+
+@pytest.mark.parametrize("is_on", [False, True], ids=["off and requested", "on and not requested"])
+def test_paused_slot_gets_no_command_until_a_user_sets_its_mode(cluster, is_on):
+    cluster.add_machine(on=is_on, boot_seconds=3, slot={"paused": True})
+    cluster.apply_schedule(schedule={"windows": [{"from": "01:00", "to": "02:00"}]} if is_on else ALL_DAY)
+    cluster.run(5)
+    with pytest.raises(MachineSkippedError, match="is paused"):
+        modes.set_on(alice(cluster), cluster.slot(), None, for_pool=True)
+    cluster.run(900)
+    assert cluster.commands() == []
+    assert "until you set its mode" in cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN).message
+    modes.set_auto(alice(cluster), cluster.slot())
+    cluster.restart()
+    cluster.until("command", lambda: cluster.commands() == ["off" if is_on else "on"], within=900)
+
+
+@pytest.mark.parametrize(("kind", "spec"), [(Node, {"paused": True}), (Group, {"bootSpacing": "30s"})])
+def test_retired_field_cannot_be_set_on_an_existing_object(cluster, kind, spec):
+    cluster.add_machine("pool")
+    with pytest.raises(InvalidError, match="has no effect any more"):
+        cluster.client.patch(kind, "pool", "lab", MergePatch({"spec": spec}))
+
+
+def boot_together(cluster, machines):
+    """Request the machines. Return how many get a power-on before the first is ready."""
+    for machine in machines:
+        modes.set_on(alice(cluster), cluster.slot(machine), None)
+    cluster.run(40)
+    started = sum(cluster.power(machine) != "off" for machine in machines)
+    cluster.until("on", lambda: all(cluster.slot(m).status.display_status is DisplayStatus.ON for m in machines))
+    return started
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("circuit", [None, {"name": "desk", "maxBooting": 2}], ids=["no circuit", "earlier circuit"])
+def test_pool_with_boot_spacing_boots_one_machine_at_a_time_until_its_slots_get_a_circuit(cluster, circuit):
+    cluster.kill_operator()
+    cluster.apply_group("rack", bootSpacing="30s")
+    for machine in "abcd":
+        cluster.add_machine(machine, group="rack", slot={"circuit": circuit})
+    cluster.start()
+    assert boot_together(cluster, "ab") == 1
+    for machine in "cd":
+        cluster.client.patch(Node, machine, "lab", MergePatch({"spec": {"circuit": {"name": "new", "maxBooting": 2}}}))
+    assert boot_together(cluster, "cd") == 2
+
+
+def test_boot_limit_does_not_return_after_a_user_has_removed_it(cluster):
+    cluster.apply_group("rack", bootSpacing="30s")
+    cluster.run(5)
+    assert SerialBoots.read(cluster.get(Group, "rack")) is not None
+    cluster.annotate(cluster.get(Group, "rack"), {SerialBoots.annotation: None})
+    cluster.restart()
+    cluster.run(5)
+    assert SerialBoots.read(cluster.get(Group, "rack")) is None
+
+
+def test_skipped_window_wakes_the_machine_at_the_same_time(cluster):
+    cluster.add_machine(boot_seconds=3)
+    store_in_format_1(cluster, {})
+    cluster.apply_schedule(schedule=ALL_DAY)
+    skip = MergePatch({"status": {"skipUntil": in_minutes(cluster, 5)}})
+    cluster.client.patch(ScheduledMachine, "hours", "lab", skip, subresource="status")
+    cluster.start()
+    cluster.run(290)
+    assert cluster.commands() == []
+    cluster.until("on", lambda: cluster.commands() == ["on"], within=30)
+
+
+@pytest.mark.slow
+def test_running_keep_for_ends_at_the_same_time(cluster):
+    cluster.apply_group(manualPowerOn={"keepFor": "30m"})
+    cluster.add_machine(on=True, create_slot=False)
+    cluster.run(60)
+    cluster.kill_operator()
+    cluster.client.create_json(Node, cluster.slot_body("m"), "lab")
+    cluster.run(1200)
+    store_in_format_1(cluster, {"power-on-record": {"state": "OnByUser", "since": in_minutes(cluster, -20)}})
+    cluster.start()
+    cluster.run(590)
+    assert cluster.commands() == []
+    cluster.until("off", lambda: cluster.commands() == ["off"], within=60)
+
+
+@pytest.mark.slow
+def test_records_that_version_0_5_has_ignored_do_not_change_its_mode_but_keep_the_node(cluster):
+    cluster.add_machine(boot_seconds=3)
+    claim = cluster.claim_and_wait_until_ready()
+    leftovers = {"keep-off": "true", "power-on-record": {"state": "ShutDown"}, "local-storage": LONGHORN}
+    store_in_format_1(cluster, leftovers, keep=("boot", "remembered-node"))
+    cluster.start()
+    cluster.run(60)
+    assert current_mode(cluster.slot(), cluster.clock.now()) == (Mode.AUTO, None)
+    assert (cluster.phase(claim), cluster.commands()) == ("ready", ["on"])
+    assert RememberedNode.read(cluster.slot()).local_storage.reason is StorageReason.DRIVER
+    cluster.delete_claim(claim)
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster, expect_node_deleted=False))
+    cluster.run(300)
+    assert cluster.node() is not None
