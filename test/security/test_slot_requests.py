@@ -93,6 +93,10 @@ def test_claimer_cannot_forge_force_or_change_mode_off(write, claimer):
         ('{"adopted":true}', '{"adopted":true,"adopted":false}', FORMAT),
         (None, r'{"\u0061dopted":true}', FORMAT),
         (None, "unreadable", FORMAT),
+        (OFF, '{"later":{"off":{"by":"alice"}}}', FORMAT),
+        ('{"later":1}', '{"later":2}', FORMAT),
+        ('{"paused":true}', '{"on":{}}', NEEDS_KEEP_OFF),
+        (None, '{"paused":true}', NEEDS_KEEP_OFF),
     ):
         with pytest.raises(ForbiddenError, match=denial):
             write(claimer, before, after)
@@ -110,7 +114,7 @@ def test_forcing_needs_the_force_verb(cluster, write, keeper, author):
         write(user, FORCED, OFF)
         write(user, OFF, None)
     write(cluster.actor("forcer", "homelab-autoscaler-admin"), None, FORCED)
-    assert StoredRequests.parse(FORCED.replace("forcedAt", "forced_at")) is None
+    assert StoredRequests.parse(FORCED.replace("forcedAt", "forced_at")).off.forced_at is None
 
 
 def test_author_can_request_a_power_test_but_no_adoption(write, author):
@@ -121,7 +125,7 @@ def test_author_can_request_a_power_test_but_no_adoption(write, author):
 
 @pytest.mark.parametrize("by", ['","off":{"forcedAt":"x"},"adopted":true', "HOME\\user\x01\n{é}" + "x" * 200])
 def test_claimer_can_write_every_field_and_keep_those_of_others(write, claimer, by):
-    others = {"off": Off(LATER, by, LATER, LATER), "adopted": True, "untested": True}
+    others = {"off": Off(LATER, by, LATER, LATER), "adopted": True, "untested": True, "paused": True}
     scripts = {f"{index:08x}": UserRequest(LATER, by) for index in range(MAX_SCRIPTS)}
     own = {
         "on": On(LATER, by, applied="slot/claim"),
@@ -135,6 +139,14 @@ def test_claimer_can_write_every_field_and_keep_those_of_others(write, claimer, 
     write(claimer, None, StoredRequests(**own).serialize())
     write(claimer, '{"adopted":true,"untested":true}', None)
     write(claimer, "unreadable", None)
+
+
+def test_claimer_can_keep_the_keys_of_a_newer_version(write, claimer):
+    before = '{"later":{"a":[1]},"wake":true}'
+    slot = Builders.slot(metadata={"annotations": {StoredRequests.annotation: before}})
+    after = StoredRequests(on=On(LATER)).changes_to(slot)[StoredRequests.annotation]
+    write(claimer, before, after)
+    write(claimer, after, before)
 
 
 def test_permission_to_patch_slots_does_not_allow_power_jobs(cluster):
