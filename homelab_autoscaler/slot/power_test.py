@@ -8,8 +8,8 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
+from homelab_autoscaler.formats.startup_digest import PREFIX, startup_digest
 from homelab_autoscaler.slot.record import Flag, Record, Text, Time
-from homelab_autoscaler.slot.startup_digest import PREFIX, startup_digest
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node

@@ -4,7 +4,7 @@ import hashlib
 import json
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.slot.startup_digest import startup_digest
+from homelab_autoscaler.formats.startup_digest import startup_digest
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject

@@ -4,7 +4,7 @@ import pytest
 import yaml
 from harness.cluster import CRDS
 
-from homelab_autoscaler.slot.startup_digest import startup_digest
+from homelab_autoscaler.formats.startup_digest import startup_digest
 
 MAC = "52:54:00:ab:cd:ef"
 IPMI = {"address": "bmc.lan", "secretName": "bmc"}
