@@ -97,7 +97,10 @@ def check_activity(state: DoctorState) -> Iterator[Finding]:
     """Report the answers of activity checks, and the machines that need a check but have none."""
     check = DoctorCheck.ACTIVITY
     for slot, result in state.activity_probes:
-        if result.activity in {Activity.IDLE, *USE_ANSWERS}:
+        if result.activity is Activity.IDLE and result.message:
+            fix = "To count that load as use, run `homelab-autoscaler init` for the machine again, and then its script."
+            yield check.warning(f"The machine is idle, but {result.message}.", state.name_of(slot), fix=fix)
+        elif result.activity in {Activity.IDLE, *USE_ANSWERS}:
             answer = "idle" if result.activity is Activity.IDLE else f"in use: {result.message}"
             yield check.passed(f"The machine is {answer}.", state.name_of(slot))
         elif result.activity is Activity.MEASURING:

@@ -5,8 +5,7 @@ This code runs in the pod of a Job. The answer is untrusted. See docs/design/pow
 
 import copy
 import math
-import re
-from contextlib import closing
+from contextlib import closing, contextmanager
 from textwrap import shorten
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -14,6 +13,7 @@ from pydantic import ValidationError
 
 from homelab_api.addresses import invalid_addresses
 from homelab_api.drivers import Http, HttpCheck, Ssh, SshCheck
+from homelab_autoscaler.formats.from_1.activity_check import convert_answer, lacks_counters
 from homelab_autoscaler.power.driver import (
     ConnectError,
     NoConnectionError,
@@ -26,6 +26,8 @@ from homelab_autoscaler.power.replies import decode_json, json_text
 from homelab_autoscaler.power.result import FAILED_ANSWERS, USE_ANSWERS, Activity
 
 if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
     from homelab_autoscaler.power.driver import DriverContext
     from homelab_autoscaler.power.request import CheckRequest
     from homelab_autoscaler.power.ssh_commands import CommandOutput
@@ -46,13 +48,12 @@ _SHUTTING_DOWN_TIMEOUT: Final = 15.0
 _RECONNECT_PERIOD: Final = 6.0
 """Seconds for which a connection is retried. Some network plugins block the traffic of a pod that has just started."""
 _RECONNECT_PAUSE: Final = 2.0
-_OLD_GUEST_ANSWER: Final = re.compile(r"in use: guest [^;]+ is running")
-"""How a script from an older `init` reports a guest."""
 _INIT_FIX: Final = "Run `homelab-autoscaler init` and its script again, to install the check and its sudo rule"
+_NO_LOAD_TEXT: Final = "its installed check cannot measure network, disk and CPU load"
 
 
 class Answer(NamedTuple):
-    """The result of a check. `message` has the reason for use, or the problem and its fix."""
+    """The result of a check. `message` has the reason for use, the problem and its fix, or a limit of "idle"."""
 
     activity: Activity
     message: str = ""
@@ -141,8 +142,11 @@ def _ask_once(check: CheckRequest, job_context: DriverContext, deadline: float) 
     return answer._replace(activity=Activity.GUEST) if answer.activity is Activity.IN_USE and may_be_guest else answer
 
 
-def run_ssh_command(settings: SshCheck, command: str, check: CheckRequest, context: DriverContext) -> CommandOutput:
-    """Run the check's command, unless its key belongs to the shutdown.
+@contextmanager
+def open_ssh(
+    settings: SshCheck, check: CheckRequest, context: DriverContext
+) -> Iterator[Callable[[str], CommandOutput]]:
+    """Yield a function that runs commands in one login, unless the check's key belongs to the shutdown.
 
     Raises:
         NoConnectionError: The host accepts no connection.
@@ -157,16 +161,25 @@ def run_ssh_command(settings: SshCheck, command: str, check: CheckRequest, conte
                     f'Secret "{settings.secret_name}" has the same key as the shutdown\'s Secret "{name}", so the '
                     "check could power the machine off. Create a separate key for the check"
                 )
-        return driver.query(command)
+        yield driver.query
 
 
 def _ask_over_ssh(check: CheckRequest, context: DriverContext) -> Answer:
     settings = SshCheck.model_validate(check.step.settings)
     sudo = "" if settings.user == "root" else "sudo -n "
     options = (" --sleep" if check.sleeps else "") + (" --ignore-logins" if check.ignores_logins else "")
-    options += {True: " --counters", False: " --no-counters", None: ""}[check.uses_counters]
-    output = run_ssh_command(settings, settings.command or f"{sudo}{SCRIPT_PATH}{options}", check, context)
-    answer = _parse(output.stdout.decode("utf-8", "replace"), context)
+    command = settings.command or f"{sudo}{SCRIPT_PATH}{options}"
+    uses_counters = False if check.is_forced else check.uses_counters  # Either option also reveals an old script.
+    counters = "" if settings.command else {True: " --counters", False: " --no-counters", None: ""}[uses_counters]
+    with open_ssh(settings, check, context) as run:
+        output = run(command + counters)
+        is_old = bool(counters) and (output.is_refused_by_key or output.is_refused or lacks_counters(output.stdout))
+        if is_old:
+            output = run(command)
+    line = output.stdout.decode("utf-8", "replace").partition("\n")[0].strip()
+    answer = _parse(convert_answer(line, is_old_script=is_old, is_host=check.is_host), context)
+    if is_old and answer == Answer(Activity.IDLE):
+        answer = Answer(Activity.IDLE, _NO_LOAD_TEXT)
     if answer and (output.status == 0 or answer.activity is Activity.UNKNOWN):
         return answer
     if output.status == 0:
@@ -208,11 +221,10 @@ def _ask_over_http(check: CheckRequest, context: DriverContext) -> Answer:
     )
 
 
-def _parse(output: str, context: DriverContext) -> Answer | None:
+def _parse(line: str, context: DriverContext) -> Answer | None:
     """Return the answer in the first line of a command's output, or None."""
-    line = output.partition("\n")[0].strip()
     label, _, text = line.partition(":")
-    if label == "guest" or _OLD_GUEST_ANSWER.match(line):
+    if label == "guest":
         return _in_use(text, context)._replace(activity=Activity.GUEST)
     if label == "in use":
         return _in_use(text, context)

@@ -3,13 +3,15 @@
 See docs/design/power-drivers.md.
 """
 
+import json
 from enum import IntEnum, StrEnum
 from typing import Annotated, Final, Literal
 
-from pydantic import AfterValidator, BeforeValidator, Field, ValidationError
+from pydantic import AfterValidator, BeforeValidator, Field
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import KubeModel
+from homelab_autoscaler.formats.from_1.power_result import convert_result
 from homelab_autoscaler.power.request import PowerAction
 
 MAX_MESSAGE_LENGTH: Final = 900
@@ -53,6 +55,8 @@ USE_ANSWERS: Final = frozenset({Activity.IN_USE, Activity.GUEST})
 FAILED_ANSWERS: Final = frozenset({Activity.UNKNOWN, Activity.UNREACHABLE})
 
 
+_FORMAT: Final = 3
+"""Written into each result. Raise it, and add a conversion, when a field changes its name or meaning."""
 NOTHING_SENT_CODES: Final = frozenset(ExitCode) - {ExitCode.DONE, ExitCode.UNCONFIRMED}
 """The exit codes which guarantee that no command took effect."""
 _LABELS: Final[dict[int, str]] = {
@@ -109,17 +113,18 @@ class PowerResult(KubeModel):
 
     @classmethod
     def parse(cls, text: str) -> PowerResult:
-        """Read the termination message of a driver's container. An invalid message confirms nothing."""
+        """Read the termination message of a driver's container. An invalid or newer one confirms nothing."""
         try:
-            return cls.model_validate_json(text[:MAX_RESULT_BYTES], strict=True)
-        except ValidationError:
+            return cls.model_validate_json(_in_current_format(text[:MAX_RESULT_BYTES]), strict=True)
+        except ValueError, RecursionError:
             if text.startswith("{") or text.endswith("}"):  # The kubelet can truncate either end.
                 return cls(message="the driver's result cannot be read", probe_incomplete=True, meter_unreliable=True)
             return cls(message=text, probe_incomplete=True)  # Empty, or an error of the container runtime.
 
     def serialize(self) -> str:
         """Return the termination message. Only `message` is shortened to fit `MAX_RESULT_BYTES`."""
-        text = self.model_dump_json(by_alias=True, exclude_defaults=True)
+        fields = self.model_dump(mode="json", by_alias=True, exclude_defaults=True)
+        text = json.dumps(fields | {"format": _FORMAT}, ensure_ascii=False, separators=(",", ":"))
         if len(text.encode()) <= MAX_RESULT_BYTES or not self.message:
             return text
         return self.model_copy(update={"message": self.message[: len(self.message) * 3 // 4]}).serialize()
@@ -135,3 +140,11 @@ class PowerResult(KubeModel):
         """Return `text`, after the confirmed state or the meaning of the exit code."""
         label = self.power_state if code == ExitCode.DONE and self.power_state else _LABELS.get(code)
         return f"{label}: {self.text}" if label and self.text else self.text
+
+
+def _in_current_format(text: str) -> str:
+    """Return the JSON text of a result, which an earlier version may have written. Raises ValueError."""
+    fields = json.loads(text)
+    if not isinstance(fields, dict) or fields.get("format", _FORMAT) != _FORMAT:
+        raise ValueError("the result has an unknown format")
+    return json.dumps(convert_result(fields))

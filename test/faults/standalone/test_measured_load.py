@@ -19,7 +19,9 @@ from homelab_autoscaler.cli.power_probe import probe_in_all_namespaces
 from homelab_autoscaler.doctor.devices import check_activity
 from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
 from homelab_autoscaler.lifecycle.probes import ACTIVITY_PROBE_PREFIX
+from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.slot.activity_record import ActivityRecord
+from homelab_autoscaler.slot.probe_record import ProbeOutcome, ProbeResult
 
 pytestmark = [pytest.mark.faults, pytest.mark.slow]
 exhaustive = pytest.mark.exhaustive
@@ -164,3 +166,12 @@ def test_doctor_accepts_a_check_that_is_measuring_and_reports_load(cluster):
     assert finding().startswith("The check works.")
     cluster.scripts.counters["m"].busy_until = math.inf
     assert finding().startswith("The machine is in use: the network sends")
+
+
+@exhaustive
+def test_doctor_suggests_a_script_that_measures_load(cluster):
+    state = read_doctor_state(cluster.client, cluster.clock, DoctorTarget((NAMESPACE,)))
+    result = ProbeResult(ProbeOutcome.PASSED, "it cannot measure load", activity=Activity.IDLE)
+    (finding,) = check_activity(replace(state, activity_probes=[(cluster.slot(), result)]))
+    assert finding.message == "The machine is idle, but it cannot measure load."
+    assert "homelab-autoscaler init" in finding.fix

@@ -4,10 +4,10 @@ import asyncio
 import re
 import shlex
 from importlib import resources
-from pathlib import Path
 
 import asyncssh
 import pytest
+import released
 from devices.appliances import APPLIANCES, Proxmox, Synology, TrueNas
 from devices.openssh import FreshMachine, OpenSshMachine
 
@@ -253,10 +253,8 @@ def test_incomplete_paste_changes_nothing(host):
 
 
 def test_machine_from_version_0_4_0_is_upgraded_and_keeps_its_settings(runner, host):
-    old = Path(__file__).with_name("setup-0.4.0.txt").read_text()
-    for placeholder, name in (("SHUTDOWN_KEY", "user"), ("CHECK_KEY", "other")):
-        old = old.replace(placeholder, host.public_key(name).split()[1])
-    host.set_up(f"{old}echo 'ignore-user me' >/etc/homelab-autoscaler/activity.conf")
+    host.set_up(released.setup_script("0.4.0", host.public_key(), host.public_key("other")))
+    host.set_up("echo 'ignore-user me' >/etc/homelab-autoscaler/activity.conf")
     counters = [f"sudo -n {SCRIPT} --counters"]
     assert run_commands(host, "homelab-check", counters, "other") == [(126, "")]
 

@@ -8,6 +8,7 @@ import asyncio
 import io
 import queue
 import threading
+from contextlib import nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Any
 from unittest.mock import Mock
@@ -19,7 +20,7 @@ from aiohttp.test_utils import make_mocked_request
 
 from homelab_api import names
 from homelab_autoscaler.power import activity
-from homelab_autoscaler.power.activity import run_ssh_command
+from homelab_autoscaler.power.activity import open_ssh
 from homelab_autoscaler.power.driver import DriverContext, NoConnectionError, SettingError, StoppedError
 from homelab_autoscaler.power.drivers import redfish
 from homelab_autoscaler.power.request import PowerRequest
@@ -107,9 +108,13 @@ class _FakeSecretContext(DriverContext):
         return f"{key} of {name}".encode()
 
 
-def _run_check(settings: Any, command: str, check: Any, context: DriverContext) -> CommandOutput:
+def _open_check(settings: Any, check: Any, context: DriverContext) -> Any:
     if not isinstance(context.clock, _LoopBridge):
-        return run_ssh_command(settings, command, check, context)
+        return open_ssh(settings, check, context)
+    return nullcontext(partial(_run_check, context))
+
+
+def _run_check(context: Any, command: str) -> CommandOutput:
     context.clock.wait(CHECK_SECONDS)
     if (output := context.clock.request("check", command)) is None:
         raise NoConnectionError("cannot connect")
@@ -140,7 +145,7 @@ class DriverRun:
         check: Callable[[str], str | None],
     ) -> None:
         redfish.DeviceClient = _BridgedDeviceClient  # type: ignore[misc]
-        activity.run_ssh_command = _run_check
+        activity.open_ssh = _open_check
         self._clock = clock
         self._bmc = bmc
         self._check = check
