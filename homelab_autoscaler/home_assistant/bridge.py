@@ -1,5 +1,6 @@
 """Keeps the broker's retained messages equal to the cluster's state, and passes commands to the `CommandRunner`."""
 
+import json
 import random
 import threading
 from contextlib import suppress
@@ -10,9 +11,10 @@ import structlog
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import format_time
+from homelab_autoscaler.formats.from_1.mqtt_topics import may_have_old_entities, with_old_entities
 from homelab_autoscaler.home_assistant.broker import BrokerError, Connection
 from homelab_autoscaler.home_assistant.commands import Command, reject_action_on_all_switches
-from homelab_autoscaler.home_assistant.discovery import OFFLINE, ONLINE, device_messages
+from homelab_autoscaler.home_assistant.discovery import FORMAT, OFFLINE, ONLINE, device_config, device_messages
 from homelab_autoscaler.home_assistant.ownership import TopicsInUseError, check_ownership
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.cache.backoff import Backoff, BackoffOptions
@@ -92,6 +94,7 @@ class Bridge:
         self._last_commands: dict[str, dict[str, str]] = {}
         self._stale_since: float | None = None
         self._conflict = ""
+        self._has_old_entities = False
         self._operator_warning = ""
         self._active_at = self._lease_due_at = self._clock.monotonic()
         for informer in cache.informers():
@@ -115,7 +118,8 @@ class Bridge:
             self._active_at = self._clock.monotonic()
             connection = Connection(self._topics, self._clock, self._receive, self._wake)
             try:
-                check_ownership(self._broker, self._topics, self._clock, stop)
+                owner, stored_format = check_ownership(self._broker, self._topics, self._clock, stop)
+                self._has_old_entities |= may_have_old_entities(owner, stored_format)
                 if not stop.is_set():
                     with connection.open(self._broker):
                         self._serve(connection, stop)
@@ -202,11 +206,17 @@ class Bridge:
         for command in reject_action_on_all_switches(commands):
             result = self._runner.run(command, self._operator_warning)
             self._last_commands[command.device.id] = {"result": result, "at": format_time(self._clock.now())}
+        if inbox.has_home_assistant_started and self._has_old_entities:
+            for key, device in devices.items():  # The device's next message removes these entities.
+                connection.retain(topics.config(key), json.dumps(with_old_entities(device_config(topics, device))))
+            self._has_old_entities = False
         self._publish_devices(connection, devices)
 
     def _publish_devices(self, connection: Connection, devices: dict[str, HomeAssistantDevice]) -> None:
         self._last_commands = {key: entry for key, entry in self._last_commands.items() if key in devices}
-        messages = {self._topics.owner: self._topics.cluster_uid}
+        # The format comes first, because an owner without a format means an earlier version.
+        messages = {} if self._has_old_entities else {self._topics.format: FORMAT}
+        messages[self._topics.owner] = self._topics.cluster_uid
         for key, device in devices.items():
             messages |= device_messages(self._topics, device, self._last_commands.get(key))
         messages[self._topics.availability] = ONLINE  # Last, so that Home Assistant never shows an old state.

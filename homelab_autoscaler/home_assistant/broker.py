@@ -88,8 +88,8 @@ class Connection:
         clock: Used for the timeout of acknowledgements.
         on_message: Receives the topic, the payload and the retain flag.
         on_change: Called when the subscription has succeeded or the connection has failed.
-        is_probe: Receive only the owner and the availability. A probe has no last will, and does not use the bridge's
-            client ID, which would disconnect a running bridge.
+        is_probe: Receive only the owner, the format and the availability. A probe has no last will, and does not use
+            the bridge's client ID, which would disconnect a running bridge.
 
     Attributes:
         is_subscribed: Commands are being received. For a probe, the retained messages have arrived.
@@ -175,13 +175,14 @@ class Connection:
             self._fail(f"the broker rejected the connection ({code}). {fix}")
             return
         topics = self._topics
+        of_bridge = (topics.owner, topics.format, topics.availability)
         if self._is_probe:
-            client.subscribe([(topic, SubscribeOptions(noLocal=True)) for topic in (topics.owner, topics.availability)])
+            client.subscribe([(topic, SubscribeOptions(noLocal=True)) for topic in of_bridge])
             return
         # The broker never replays a retained command, and keeps the retain flag of a live one.
         commands = SubscribeOptions(retainAsPublished=True, retainHandling=SubscribeOptions.RETAIN_DO_NOT_SEND)
         # On the other topics, the flag marks the messages that the broker had stored before.
-        others = (topics.config(), topics.state(), topics.owner, topics.availability, topics.home_assistant_status)
+        others = (topics.config(), topics.state(), *of_bridge, topics.home_assistant_status)
         client.subscribe([(topics.command(), commands), *((topic, SubscribeOptions(noLocal=True)) for topic in others)])
 
     def _on_subscribe(self, client: paho.Client, _data: object, _mid: int, codes: list[ReasonCode], _: object) -> None:

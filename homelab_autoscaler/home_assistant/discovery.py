@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.v2alpha1 import DisplayStatus, Node
 from homelab_autoscaler import package_version
 from homelab_autoscaler.actions.modes import MAX_DURATION
+from homelab_autoscaler.formats.from_1.mqtt_topics import REMOVED_COMPONENTS
 from homelab_autoscaler.home_assistant.devices import Control
 from homelab_autoscaler.views.base import to_json
 
@@ -22,6 +23,8 @@ if TYPE_CHECKING:
 
 ONLINE: Final = "online"
 OFFLINE: Final = "offline"
+FORMAT: Final = "3"
+"""The version of the retained messages. Raise it, and add a conversion, when an entity or a topic disappears."""
 CONTROLS: Final[dict[Control, JsonObject]] = {
     Control.MODE: {"platform": "select", "name": "Mode", "icon": "mdi:power-settings"},
     Control.WAKE_FOR: {
@@ -40,13 +43,8 @@ CONTROLS: Final[dict[Control, JsonObject]] = {
 
 _ROOT: Final = "homelab-autoscaler"
 _ORIGIN: Final = {"name": "Homelab Autoscaler", "sw_version": package_version()}
-_REMOVED_ENTITIES: Final = {
-    **dict.fromkeys(("keep-on", "keep-off", "reclaim", "freeze"), "switch"),
-    "keep_off_hours": "number",
-}
-"""The platform of each entity of an earlier version, by key."""
-_REPLACED_KEYS: Final = {Control.RECLAIM: "reclaim_config", Control.FREEZE: "freeze_config"}
-"""These had no category in version 0.2.0. Home Assistant would keep the old entities exposed to voice assistants."""
+_CONFIG_KEYS: Final = {Control.RECLAIM: "reclaim_config", Control.FREEZE: "freeze_config"}
+"""The keys that differ from their control's name. They are part of the unique IDs, so they must not change."""
 _IS_RUNNING: Final = {
     "platform": "binary_sensor",
     "device_class": "running",
@@ -108,6 +106,11 @@ class Topics:
         return f"{_ROOT}/{self.cluster}/owner"
 
     @property
+    def format(self) -> str:
+        """The topic with `FORMAT`. It is published once Home Assistant has no entities of an earlier format."""
+        return f"{_ROOT}/{self.cluster}/format"
+
+    @property
     def home_assistant_status(self) -> str:
         """The topic on which Home Assistant announces that it has started."""
         return f"{self.discovery_prefix}/status"
@@ -148,10 +151,14 @@ def device_messages(
         "request_list": [to_json(entry) for entry in device.requests],
         "delay_list": [to_json(entry) for entry in device.delays],
     }
-    return {topics.config(device.id): json.dumps(_config(topics, device)), topics.state(device.id): json.dumps(state)}
+    return {
+        topics.config(device.id): json.dumps(device_config(topics, device)),
+        topics.state(device.id): json.dumps(state),
+    }
 
 
-def _config(topics: Topics, device: HomeAssistantDevice) -> JsonObject:
+def device_config(topics: Topics, device: HomeAssistantDevice) -> JsonObject:
+    """Return the discovery message of a device."""
     target, identifier = device.target, f"{_ROOT}/{topics.cluster}/{device.id}"
     is_machine = isinstance(target, Node)
     name = target.name if is_machine else f"Pool {target.name}"
@@ -164,13 +171,13 @@ def _config(topics: Topics, device: HomeAssistantDevice) -> JsonObject:
     if "requests" in components:
         components["requests"]["json_attributes_topic"] = topics.state(device.id)
     # A component that has only a platform removes its entity. Leaving the component out would keep the entity.
-    components |= {key: {"platform": platform} for key, platform in _REMOVED_ENTITIES.items()}
-    components |= {_REPLACED_KEYS.get(key, key): {"platform": CONTROLS[key]["platform"]} for key in Control}
+    components |= REMOVED_COMPONENTS
+    components |= {_CONFIG_KEYS.get(key, key): {"platform": CONTROLS[key]["platform"]} for key in Control}
     components["last_command"] = {"platform": "sensor"}
     for control, state in device.controls.items():
         # Actions on an area, floor or device skip an entity with a category, and voice assistants do not get it.
         options: JsonObject = {"entity_category": "config", "command_topic": topics.command(device.id, control)}
-        if key := _REPLACED_KEYS.get(control):  # Reuse the old entity's ID, so that automations keep working.
+        if key := _CONFIG_KEYS.get(control):
             options |= {"unique_id": f"{identifier}/{key}", "default_entity_id": f"switch.{name}_{control}"}
         if control is Control.MODE:
             options["options"] = device.mode_options(state)

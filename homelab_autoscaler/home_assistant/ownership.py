@@ -26,8 +26,11 @@ class TopicsInUseError(Exception):
     """Another installation uses the topics. The message tells the user what to change."""
 
 
-def check_ownership(broker: Broker, topics: Topics, clock: Clock, stop: StopSignal) -> None:
+def check_ownership(broker: Broker, topics: Topics, clock: Clock, stop: StopSignal) -> tuple[bytes, bytes]:
     """Return if the bridge may use the topics, or if `stop` is set. This does not disturb another bridge.
+
+    Returns:
+        The retained owner and format. Each is empty if the broker has none.
 
     Raises:
         TopicsInUseError: The topics belong to another cluster, or another bridge is running.
@@ -61,3 +64,4 @@ def check_ownership(broker: Broker, topics: Topics, clock: Clock, stop: StopSign
                 f'the topics of "{topics.cluster}" belong to a running bridge, probably in another cluster. {_RENAME}, '
                 "or stop the other bridge and restart this one"
             )
+    return latest.get(topics.owner, b""), latest.get(topics.format, b"")

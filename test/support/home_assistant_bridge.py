@@ -6,11 +6,13 @@ import subprocess
 import sys
 import threading
 
+import released
 from devices.mosquitto import Mosquitto
 from doc_snippets import code_blocks
 from paho.mqtt.subscribeoptions import SubscribeOptions
 from runtime_helpers import eventually
 
+from homelab_api.core import Namespace
 from homelab_autoscaler.power.transport.mqtt_client import close_client, new_client
 
 GUIDE = "guides/home-assistant.md"
@@ -150,3 +152,10 @@ class Observer:
         """Send a command, and wait until the device reports a result that contains `result`."""
         self.publish(self.command_topic(name, control), payload, retain=retain)
         self.until(lambda: result in (self.state(name).get("last_command", {}).get("result") or ""))
+
+
+def publish_release(observer, lab, version):
+    """Retain what the bridge of a released version left for the lab's pool and machine, in the cluster `home`."""
+    observer.publish("homelab-autoscaler/home/owner", lab.pool.client.get(Namespace, "kube-system").uid, retain=True)
+    for topic, payload in released.retained_messages(version, lab.pool.namespace, lab.machine).items():
+        observer.publish(topic, json.dumps(payload), retain=True)

@@ -10,7 +10,7 @@ from http.client import HTTPConnection
 
 import pytest
 from doc_snippets import documented_commands
-from home_assistant_bridge import GUIDE, PASSWORDS, Observer, write_credentials
+from home_assistant_bridge import GUIDE, PASSWORDS, Observer, publish_release, write_credentials
 from runtime_helpers import FakeClock
 
 from homelab_api.core import Namespace
@@ -196,7 +196,7 @@ def test_entities_follow_slots_and_pools_also_across_a_restart(lab, home, start_
         client.delete(Node, name, namespace)
     client.delete(Group, "pool", namespace)
     bridge.start()
-    home.until(lambda: home.devices().keys() == {lab.machine, "other"} and len(home.retained) == 5)
+    home.until(lambda: home.devices().keys() == {lab.machine, "other"} and len(home.retained) == 6)
 
 
 def test_switches_that_are_no_longer_offered_are_removed_and_ignored(lab, home, start_bridge):
@@ -214,6 +214,41 @@ def test_switches_that_are_no_longer_offered_are_removed_and_ignored(lab, home, 
     mode_topic = home.devices()[lab.machine]["components"]["mode"]["command_topic"]
     home.publish(mode_topic.replace("/mode/", "/reclaim/"), "ON")
     bridge.until_logged("unknown control")
+    assert lab.pool.client.list(NodeReclaim, lab.pool.namespace).items == []
+
+
+@pytest.mark.parametrize("version", ["0.4.0", pytest.param("0.5.0", marks=pytest.mark.exhaustive)])
+def test_upgrade_replaces_old_messages_and_ignores_retained_commands(lab, home, start_bridge, version):
+    base = f"homelab-autoscaler/home/machine_{lab.pool.namespace}_{lab.machine}"
+    format_topic = "homelab-autoscaler/home/format"
+
+    def announcements():
+        configs = [json.loads(payload) for topic, payload in home.history if topic.endswith("/config")]
+        return sum("unique_id" in config["components"]["keep-on"] for config in configs)
+
+    def restart_home_assistant():
+        home.history.clear()
+        home.publish("homeassistant/status", "online")
+        home.until(lambda: ("homelab-autoscaler/home/availability", "online") in home.history)
+
+    publish_release(home, lab, version)
+    for control, payload in (("keep-on", "ON"), ("keep-off", "2h"), ("reclaim", "ON"), ("mode", "on")):
+        home.publish(f"{base}/{control}/set", payload, retain=True)
+    bridge = start_bridge("--cluster-name=home")
+    home.until_state(lab.machine, mode="auto")
+    assert bridge.stop() == 0
+    home.until(lambda: not home.state(POOL))
+    bridge.start()  # It must remember that Home Assistant has not seen the removals.
+    synchronize(home)
+    assert format_topic not in home.retained
+
+    restart_home_assistant()
+    assert (announcements(), home.retained[format_topic]) == (1, "3")
+    restart_home_assistant()
+    assert announcements() == 0
+
+    assert not {"keep-on", "keep-off", "keep_off_hours"} & {*home.entities(lab.machine), *home.state(lab.machine)}
+    assert StoredRequests.read(lab.slot) == StoredRequests()
     assert lab.pool.client.list(NodeReclaim, lab.pool.namespace).items == []
 
 

@@ -8,7 +8,6 @@ import time
 from contextlib import closing
 from datetime import datetime, timedelta
 from functools import partial
-from pathlib import Path
 
 import aiohttp
 import pytest
@@ -16,7 +15,7 @@ import yaml
 from devices.home_assistant import HomeAssistantProcess
 from doc_snippets import code_blocks
 from harness.activity import replace_answer, start_with_activity_check
-from home_assistant_bridge import GUIDE, PASSWORDS, Observer
+from home_assistant_bridge import GUIDE, PASSWORDS, Observer, publish_release
 
 from homelab_api.core import Lease
 from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
@@ -281,28 +280,33 @@ def test_action_on_all_switches_changes_nothing(lab, home, start_bridge):
     turn_all("off")
 
 
-def test_upgrade_removes_old_entities_and_shows_the_new_statuses(lab, broker, home, start_bridge):
-    machine, retained = lab.machine.replace("-", "_"), Path(__file__).with_name("retained_0.4.0.json").read_text()
-    retained = retained.replace("lab_nas", f"{lab.pool.namespace}_nas").replace("_nas", f"_{lab.machine}")
-    retained = retained.replace('"nas"', f'"{lab.machine}"')
-    old = {f"switch.{machine}_keep_on", f"switch.{machine}_keep_off", f"number.{machine}_keep_off_for"}
+@pytest.mark.parametrize("during_upgrade", ["running", "down"])
+def test_upgrade_removes_old_entities_and_shows_the_new_statuses(lab, broker, home, start_bridge, during_upgrade):
+    machine, freeze = lab.machine.replace("-", "_"), "switch.pool_pool_freeze"
+    old = {f"switch.{machine}_keep_on", f"switch.{machine}_keep_off", f"number.{machine}_keep_off_for", freeze}
+    old.add("sensor.pool_pool_last_command")
     status, availability = f"sensor.{machine}_status", "homelab-autoscaler/home/availability"
 
     def registered():
         return {entry["entity_id"]: entry["id"] for entry in home.ask("config/entity_registry/list")}
 
     with Observer(broker) as wire:
-        for topic, payload in json.loads(retained).items():
-            wire.publish(topic, json.dumps(payload), retain=True)
+        publish_release(wire, lab, "0.4.0")
         wire.publish(availability, "online", retain=True)
-        until_states(lab, home, {status: "Ready", f"number.{machine}_keep_off_for": "0"})
+        until_states(lab, home, {status: "Ready", f"number.{machine}_keep_off_for": "0", freeze: "off"})
         wire.publish(availability, "offline", retain=True)
-    before = registered()
-    lab.manager()
-    lab.claim_and_wait_until_ready()
-    start_bridge("--cluster-name=home")
+        before = registered()
+        if during_upgrade == "down":
+            home.process.stop()
+        lab.manager()
+        lab.claim_and_wait_until_ready()
+        start_bridge("--cluster-name=home", controls=["--control=mode", "--control=wake-for", "--control=reclaim"])
+        wire.until_state(lab.machine, status="On")
+    if during_upgrade == "down":
+        home.start()
     until_states(lab, home, {status: "On", f"number.{machine}_wake_for": "0", **dict.fromkeys(old)})
     assert {entity for entity, _ in before.items() - registered().items()} == old
+    assert not [entity for entity in registered() if "removed" in entity]
     assert home.options(status) == ["Off", "Starting", "On", "Stopping", "Reclaimed", "Problem"]
     assert home.complaints() == []
 
