@@ -47,7 +47,7 @@ def find_closed_schedule(client: Client, slot: Node, now: datetime) -> ClosedSch
     Raises:
         ApiError: The request failed.
     """
-    return SlotSchedules(ScheduleStateCache()).find_closed(list_slot_schedules(client, slot), now)
+    return SlotSchedules(ScheduleStateCache()).find_closed(slot, list_slot_schedules(client, slot), now)
 
 
 def unreconciled_slots_warning(client: Client, slots: Iterable[Node], namespace: str) -> str:

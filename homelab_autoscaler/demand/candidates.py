@@ -222,7 +222,7 @@ class Candidates:
         if obstacle is not None and obstacle.kind in _BLOCKERS:
             self.recheck(obstacle.until)
             return Rejection(RejectionCause.BLOCKED, f"is unavailable, because {obstacle.message}")
-        closed = self._schedules.find_closed(self._view.schedules_of(inputs.slot), self._now)
+        closed = self._schedules.find_closed(inputs.slot, self._view.schedules_of(inputs.slot), self._now)
         if closed is not None and closed.kill_switch:
             return Rejection(RejectionCause.BLOCKED, "is blocked by its kill switch")
         freeze = find_active_freeze(group, self._now)
@@ -232,9 +232,9 @@ class Candidates:
     def _find_wait(self, slot: Node, *, is_running: bool) -> Rejection | None:
         """Return why a free slot has to wait for its schedule or after a failure, or None."""
         now = self._now
-        if closed := self._schedules.find_closed(self._view.schedules_of(slot), now):
+        if closed := self._schedules.find_closed(slot, self._view.schedules_of(slot), now):
             self.recheck(closed.until)
-            return _unavailable(closed.rejection)
+            return Rejection(RejectionCause.SCHEDULE, closed.rejection)
         last = slot.status.last_claim
         if last is not None and last.phase is ClaimPhase.FAILED and last.finished_at is not None and not is_running:
             retry_at = last.finished_at + creation_backoff(last.attempt)

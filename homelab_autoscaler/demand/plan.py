@@ -221,11 +221,21 @@ class WakePlanner:
         return plan
 
     def blocked_pods(self, slot: Node, needs: MachineNeeds) -> list[str]:
-        """Return the pods that cannot have the machine because its mode is *off*, as requesters."""
-        if find_keep_off(slot, self._now) is None:
+        """Return the pods that cannot have the machine because of *off* or a closed schedule, as requesters."""
+        if find_keep_off(slot, self._now):
+            pods = [entry.pod for entry in needs.blocking_pods(slot)]
+        elif self._is_blocked_by_schedule(slot):
+            pods = [need.pod for need in needs.of_slot(slot) if not need.why_no_wake and needs.is_current(need)]
+        else:
             return []
-        pending = filter(self._is_in_scope, self._choice.blocked.get(self._name(slot), ()))
-        return sorted({pod.requester for pod in (*pending, *(need.pod for need in needs.blocking_pods(slot)))})
+        pods += filter(self._is_in_scope, self._choice.blocked.get(self._name(slot), ()))
+        return sorted({pod.requester for pod in pods})
+
+    def _is_blocked_by_schedule(self, slot: Node) -> bool:
+        if not self._view.schedules_of(slot) or self._view.group_of(slot) is None:
+            return False
+        obstacle = self._candidates.of(slot).obstacle
+        return obstacle is not None and obstacle.cause is RejectionCause.SCHEDULE
 
     def explain(self, pod: PodSummary) -> PodVerdict:
         """Return the verdict for one pod. It takes the other pending pods into account."""

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.conditions import find_condition, sanitize_message
 from homelab_api.fivespot.v1beta1 import MachineCondition, MachinePhase, MachineReason
+from homelab_api.meta import join_first
 from homelab_api.partial import UNREADABLE_FIX
 from homelab_api.v2alpha1 import Node, PowerState, SlotCondition
 from homelab_autoscaler.addresses import docs_link
@@ -18,6 +19,7 @@ from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.node_slots import node_slots
 from homelab_autoscaler.slot.remembered_node import StorageReason
 from homelab_autoscaler.slot.requests import find_keep_off
+from homelab_autoscaler.slot.schedule_mode import CLOSED_SCHEDULE_FIX
 from homelab_autoscaler.slot.taint_conflicts import HIDDEN_TAINTS_FIX, describe_hidden_taints
 from homelab_autoscaler.util.sorting import natural_key
 
@@ -27,6 +29,7 @@ if TYPE_CHECKING:
     from homelab_api.core import CoreNode
     from homelab_autoscaler.doctor.state import DoctorState
 
+_MAX_LISTED_PODS = 3
 _SCHEDULE_WARNINGS = frozenset(
     {
         MachineReason.CLUSTER_PAUSED,
@@ -239,7 +242,7 @@ def check_reclaim_agents(state: DoctorState) -> Iterator[Finding]:
 
 
 def check_schedules(state: DoctorState) -> Iterator[Finding]:
-    """Report the ScheduledMachines that cannot add or remove their machine."""
+    """Report the ScheduledMachines that cannot add or remove their machine, or that block a pod."""
     check, findings = DoctorCheck.SCHEDULES, []
     for obj in state.schedules or ():
         is_error = obj.status.phase is MachinePhase.ERROR
@@ -250,8 +253,14 @@ def check_schedules(state: DoctorState) -> Iterator[Finding]:
             fix = sanitize_message(f"See {docs_link('reference/reasons.md')}#{entry.reason.lower()}.")
             text = sanitize_message(f"{entry.reason}: {entry.message}")
             findings.append(report(text, f"sm/{state.name_of(obj)}", fix=fix))
-    if state.schedules:
-        yield from findings or [check.passed(f"{len(state.schedules)} schedule(s) report no error.")]
+    for slot in state.slots:
+        if blocked := [entry for entry in slot.status.requests if entry.overruled_by.endswith(CLOSED_SCHEDULE_FIX)]:
+            pods = join_first([entry.requester for entry in blocked], _MAX_LISTED_PODS)
+            cause = blocked[0].overruled_by.removesuffix(CLOSED_SCHEDULE_FIX).rstrip()
+            message = sanitize_message(f"The machine is not woken for {pods}, because {cause}")
+            findings.append(check.warning(message, state.name_of(slot), fix=f"{CLOSED_SCHEDULE_FIX}."))
+    if state.schedules or findings:
+        yield from findings or [check.passed(f"{len(state.schedules or ())} schedule(s) report no error.")]
 
 
 def check_schedule_providers(state: DoctorState) -> Iterator[Finding]:

@@ -192,7 +192,7 @@ def _slot_blocker(snapshot: SlotSnapshot, group: Group, settings: Settings) -> s
     if obstacle := next(find_obstacles(inputs, now, settings), None):
         return obstacle.message
     schedules = SlotSchedules(ScheduleStateCache())
-    closed, grace_end = schedules.find_closed(snapshot.schedules, now), snapshot.return_grace_until
+    closed, grace_end = schedules.find_closed(slot, snapshot.schedules, now), snapshot.return_grace_until
     blockers = (
         closed and closed.message,
         schedules.requires_machine(snapshot.schedules, now) and "its schedule decides whether it is on in this window",

@@ -11,9 +11,10 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.fivespot.v1beta1 import Mode
 from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.claim.sources import FROM_USERS, SCHEDULE, current_sources
-from homelab_autoscaler.lifecycle.observation.slot_objects import effective_schedule, is_on_demand_outside_windows
+from homelab_autoscaler.lifecycle.observation.slot_objects import effective_schedule
 from homelab_autoscaler.lifecycle.rules.requests import ScheduleLookup
 from homelab_autoscaler.schedule.grace import drain_timeout
+from homelab_autoscaler.slot.schedule_mode import allows_claims_outside_windows
 from homelab_autoscaler.util.time_zones import format_in_zone
 
 if TYPE_CHECKING:
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
     from datetime import datetime, timedelta
 
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
-    from homelab_api.v2alpha1 import NodeClaim
+    from homelab_api.v2alpha1 import Node, NodeClaim
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.evaluation import ScheduleState, ScheduleStateCache
 
@@ -66,14 +67,16 @@ class SlotSchedules(ScheduleLookup):
     def __init__(self, states: ScheduleStateCache) -> None:
         self._states = states
 
-    def find_closed(self, schedules: Iterable[ScheduledMachine], now: datetime) -> ClosedSchedule | None:
+    def find_closed(
+        self, slot: Node | None, schedules: Iterable[ScheduledMachine], now: datetime
+    ) -> ClosedSchedule | None:
         """Return why and until when the schedule forbids claiming the slot, or None if claims are allowed now.
 
         A schedule is *closed* whenever it forbids claims: outside its window, but also when it is disabled or invalid,
         or when its kill switch is on. In mode OnDemandOutsideWindows, only disabling and the kill switch close it.
         """
         schedule = effective_schedule(schedules)
-        if schedule is None or schedule.spec.allows_claims_outside_windows:
+        if schedule is None or allows_claims_outside_windows(schedule, slot):
             return None
         state = self._states.get(schedule, now)
         if state.is_open:
@@ -86,14 +89,14 @@ class SlotSchedules(ScheduleLookup):
             skip_message=_skip_message(schedule, state),
         )
 
-    def describe(self, schedules: Iterable[ScheduledMachine], now: datetime) -> str:
+    def describe(self, slot: Node | None, schedules: Iterable[ScheduledMachine], now: datetime) -> str:
         """Return a human-readable summary of the slot's schedule, or "" if it has none."""
         schedule = effective_schedule(schedules)
         if schedule is None:
             return ""
         state = self._states.get(schedule, now)
         if not state.is_open or state.calendar is None:
-            on_demand = f"; {ON_DEMAND_UNTIL_THEN}" if schedule.spec.allows_claims_outside_windows else ""
+            on_demand = f"; {ON_DEMAND_UNTIL_THEN}" if allows_claims_outside_windows(schedule, slot) else ""
             return (_skip_message(schedule, state) or _closed_message(schedule, state)) + on_demand
         effect = "allows claims" if schedule.spec.mode is Mode.ON_DEMAND else "keeps the machine on"
         summary = f'schedule "{schedule.name}" {effect}'
@@ -120,7 +123,7 @@ class SlotSchedules(ScheduleLookup):
     def why_closed(self, snapshot: SlotSnapshot) -> str:
         """Return why the schedule forbids other use of the machine now, or "". An invalid schedule ends no claim."""
         schedule, claim = effective_schedule(snapshot.schedules), snapshot.live_claim
-        if schedule is None or schedule.spec.allows_claims_outside_windows:
+        if schedule is None or snapshot.is_on_demand_outside_windows:
             return ""
         state = self._states.get(schedule, snapshot.now)
         is_waiting_for_answer = state.awaits_first_answer and claim is not None and is_started(claim)
@@ -144,16 +147,16 @@ def is_started(claim: NodeClaim) -> bool:
     return claim.wants_machine and claim.phase is not ClaimPhase.PENDING
 
 
-def outlasts_window(claim: NodeClaim, schedule: ScheduledMachine) -> bool:
+def outlasts_window(claim: NodeClaim, schedule: ScheduledMachine, slot: Node) -> bool:
     """Return whether the claim has a request that also counts outside the schedule's windows."""
     others = current_sources(claim) - {SCHEDULE}
-    return bool(others if schedule.spec.allows_claims_outside_windows else others & FROM_USERS)
+    return bool(others if allows_claims_outside_windows(schedule, slot) else others & FROM_USERS)
 
 
 def has_grace_period(snapshot: SlotSnapshot) -> bool:
     """Return whether pods get time to finish after a window. They need none if they can keep the machine on."""
     can_wake = snapshot.group is not None and snapshot.group.spec.wake_on_demand
-    return not (can_wake and is_on_demand_outside_windows(snapshot.schedules))
+    return not (can_wake and snapshot.is_on_demand_outside_windows)
 
 
 def _next_opening(state: ScheduleState) -> datetime | None:

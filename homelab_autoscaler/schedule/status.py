@@ -205,7 +205,7 @@ def _scheduled_outside_window(snapshot: ScheduleSnapshot, zone: ZoneInfo) -> Con
     text = _provider_text(snapshot, template) or "no upcoming window"
     if schedule.opens_at is not None:
         text = f"opens {format_in_zone(schedule.opens_at, zone)}"
-    on_demand = f"; {ON_DEMAND_UNTIL_THEN}" if snapshot.machine.spec.allows_claims_outside_windows else ""
+    on_demand = f"; {ON_DEMAND_UNTIL_THEN}" if snapshot.observed.is_on_demand else ""
     if schedule.exception is None:
         return _scheduled(False, MachineReason.OUTSIDE_WINDOW, text + on_demand)
     detail = f" ({sanitize_message(schedule.exception.reason)})" if schedule.exception.reason else ""

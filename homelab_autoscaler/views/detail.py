@@ -80,8 +80,8 @@ class MachineDetailReader:
         """
         now = machine.at
         slot_schedules = SlotSchedules(self._schedule_cache)
-        schedule_text = slot_schedules.describe(machine.schedules, now)
-        closed_schedule = slot_schedules.find_closed(machine.schedules, now)
+        schedule_text = slot_schedules.describe(machine.slot, machine.schedules, now)
+        closed_schedule = slot_schedules.find_closed(machine.slot, machine.schedules, now)
         jobs_newest_first = sorted(machine.jobs, key=lambda job: job.metadata.creation_timestamp or now, reverse=True)
         has_decision_input = machine.has_read(*DECISION_KINDS)  # The kinds that the decision table needs.
         with time_limit(self._clock, _REQUEST_TIME_LIMIT):

@@ -18,6 +18,7 @@ from homelab_autoscaler.lifecycle.observation.slot_objects import effective_sche
 from homelab_autoscaler.lifecycle.startup.monitor import fails_at
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.freeze import find_active_freeze
+from homelab_autoscaler.slot.schedule_mode import allows_claims_outside_windows
 from homelab_autoscaler.views.energy import EnergyPeriod, EnergyUsage, Figures, claim_figures, slot_energy
 from homelab_autoscaler.views.history import status_timeline
 from homelab_autoscaler.views.models import ClaimReport, EnergyReport, MachineReport, Problem, ScheduleReport
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
 
     from homelab_api.conditions import ConditionType
     from homelab_api.meta import Condition, KubeObject
+    from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.views.machine import MachineObjects
@@ -71,7 +73,7 @@ def machine_report(
         requests=request_reports(slot),
         power_off_delays=delay_lines(slot),
         claim=reported_claim,
-        schedule=schedule_report(schedule, schedule_cache, machine.at) if schedule else None,
+        schedule=schedule_report(schedule, schedule_cache, machine.at, machine.slot) if schedule else None,
         idle=summary.idle,
         wake_backoff_until=summary.wake_backoff_until,
         maintenance=summary.maintenance,
@@ -108,7 +110,7 @@ def _is_available(machine: MachineObjects, slot_schedules: SlotSchedules, settin
     return (
         machine.group is not None
         and not any(find_obstacles(availability, now, settings))
-        and slot_schedules.find_closed(machine.schedules, now) is None
+        and slot_schedules.find_closed(machine.slot, machine.schedules, now) is None
         and find_active_freeze(machine.group, now) is None
     )
 
@@ -129,7 +131,9 @@ def claim_report(claim: NodeClaim, machine: MachineObjects) -> ClaimReport:
     )
 
 
-def schedule_report(schedule: ScheduledMachine, schedule_cache: ScheduleStateCache, now: datetime) -> ScheduleReport:
+def schedule_report(
+    schedule: ScheduledMachine, schedule_cache: ScheduleStateCache, now: datetime, slot: Node
+) -> ScheduleReport:
     """Build the report for a ScheduledMachine. The window is computed for `now`, the rest comes from its status."""
     state = schedule_cache.get(schedule, now)
     return ScheduleReport(
@@ -139,7 +143,7 @@ def schedule_report(schedule: ScheduledMachine, schedule_cache: ScheduleStateCac
         phase=schedule.status.phase,
         message=schedule.status.message,
         open=state.is_open,
-        on_demand_outside_windows=schedule.spec.allows_claims_outside_windows,
+        on_demand_outside_windows=allows_claims_outside_windows(schedule, slot),
         changes_at=SlotSchedules(schedule_cache).next_change_at([schedule], now),
         schedule_provider=(schedule.spec.schedule.provider_label or None) if state.in_effect else None,
     )

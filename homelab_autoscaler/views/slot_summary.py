@@ -73,7 +73,7 @@ def summarize_slot(
     slot, claim = machine.slot, machine.claim
     mode, mode_until = current_mode(slot, machine.at)
     waits_for_window = slot.status.display_status is DisplayStatus.OFF and reported_reason(slot) == NOT_REQUESTED
-    closed = slot_schedules.find_closed(machine.schedules, machine.at) if waits_for_window else None
+    closed = slot_schedules.find_closed(machine.slot, machine.schedules, machine.at) if waits_for_window else None
     has_read = machine.has_read(NodeClaim, CoreNode)
     return SlotSummary(
         slot=slot.name,

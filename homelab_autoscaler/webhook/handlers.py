@@ -80,7 +80,8 @@ def build_handlers(
 
     def build_validators(reader: _CachedReader | _UncachedReader) -> dict[str, AdmissionHandler]:
         def closed_schedule_of_slot(namespace: str, slot_name: str) -> ClosedSchedule | None:
-            return slot_schedules.find_closed(reader.schedules_of_slot(namespace, slot_name), manager.clock.now())
+            slot, schedules = reader.get_slot(namespace, slot_name), reader.schedules_of_slot(namespace, slot_name)
+            return slot_schedules.find_closed(slot, schedules, manager.clock.now())
 
         return {
             PATH_CLAIMS: ClaimValidator(

@@ -196,13 +196,14 @@ spec:
 
 
                   `OnDemandOutsideWindows` is like `Always`, but allows other requests at any time. A user''s claim
-                  always counts.'
+                  always counts.
+
+                  Defaults to `OnDemandOutsideWindows` for a standalone machine, and to `Always` for a node.'
                 type: string
                 enum:
                 - Always
                 - OnDemand
                 - OnDemandOutsideWindows
-                default: Always
               clusterName:
                 description: The Cluster API cluster that the machine joins. Requires `bootstrapSpec` and `infrastructureSpec`.
                 type: string
@@ -1045,13 +1046,14 @@ spec:
 
 
                   `OnDemandOutsideWindows` is like `Always`, but allows other requests at any time. A user''s claim
-                  always counts.'
+                  always counts.
+
+                  Defaults to `OnDemandOutsideWindows` for a standalone machine, and to `Always` for a node.'
                 type: string
                 enum:
                 - Always
                 - OnDemand
                 - OnDemandOutsideWindows
-                default: Always
               clusterName:
                 description: The Cluster API cluster that the machine joins. Requires `bootstrapSpec` and `infrastructureSpec`.
                 type: string

@@ -126,8 +126,8 @@ def _explain_machine(cluster: Cluster, name: str) -> Explanation:
             f"`{program_name()} doctor`."
         )
     slot_schedules = SlotSchedules(ScheduleStateCache())
-    schedule_text = slot_schedules.describe(snapshot.schedules, snapshot.now)
-    closed_schedule = slot_schedules.find_closed(snapshot.schedules, snapshot.now)
+    schedule_text = slot_schedules.describe(snapshot.slot, snapshot.schedules, snapshot.now)
+    closed_schedule = slot_schedules.find_closed(snapshot.slot, snapshot.schedules, snapshot.now)
     others = (read(slot) for slot in slots if slot.group == target.group and slot.name != target.name)
     return explain_slot(snapshot, settings, commands, schedule_text, closed_schedule, others=filter(None, others))
 

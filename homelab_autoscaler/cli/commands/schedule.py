@@ -9,6 +9,7 @@ from rich.console import Console
 from homelab_api.conditions import sanitize_message
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.actions import schedules
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (
@@ -22,6 +23,7 @@ from homelab_autoscaler.cli.errors import CommandError, UsageError, warn
 from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data
 from homelab_autoscaler.cli.output.schedule_chart import ScheduleChart
 from homelab_autoscaler.cli.wait import actor_for, print_outcome
+from homelab_autoscaler.runtime import get_or_none
 from homelab_autoscaler.schedule.parser import (
     parse_override,
     validate_override,
@@ -34,6 +36,7 @@ from homelab_autoscaler.schedule.window import (
     is_window_open,
     next_change,
 )
+from homelab_autoscaler.slot.schedule_mode import allows_claims_outside_windows, effective_mode
 from homelab_autoscaler.views.times import describe_next_change, format_local_time
 
 if TYPE_CHECKING:
@@ -94,6 +97,7 @@ def schedule(
     length = None if extend is None else schedules.parse_extension("--extend", extend)
     with open_cluster(kubeconfig, context, namespace) as cluster:
         machine = _find_scheduled_machine(cluster, name)
+        slot = _find_slot(cluster, machine)
         actor, now = actor_for(cluster), cluster.clock.now()
         if at is not None and machine.spec.schedule.is_reference:
             raise CommandError(
@@ -110,19 +114,21 @@ def schedule(
     calendar = schedules.require_calendar(machine)
     shown_time = _parse_at_flag(at, calendar.zone) if at else now
     if output:
-        print_data(_schedule_json(machine, calendar, shown_time), output)
+        print_data(_schedule_json(machine, slot, calendar, shown_time), output)
     else:
         if outcome:
             if not follow:
                 outcome.messages.append(f"To undo this, run: {cluster.command('schedule', name, '--follow')}")
             print_outcome(outcome)
             typer.echo()
-        _print_schedule(machine, calendar, shown_time, now=None if at else now, days=days)
+        _print_schedule(machine, slot, calendar, shown_time, now=None if at else now, days=days)
     for warning in _schedule_warnings(machine):
         warn(warning)
 
 
-def _schedule_json(machine: ScheduledMachine, calendar: Calendar, shown_time: datetime) -> JsonObject:
+def _schedule_json(
+    machine: ScheduledMachine, slot: Node | None, calendar: Calendar, shown_time: datetime
+) -> JsonObject:
     manual_override = parse_override(machine.metadata.annotations)
     change = next_change(calendar, shown_time, manual_override)
     return {
@@ -132,14 +138,20 @@ def _schedule_json(machine: ScheduledMachine, calendar: Calendar, shown_time: da
         "timeZone": str(calendar.zone),
         "enabled": machine.spec.is_enabled,
         "killSwitch": machine.spec.kill_switch,
-        "mode": str(machine.spec.mode),
+        "mode": str(effective_mode(machine, slot)),
         "open": is_window_open(calendar, shown_time, manual_override),
         "nextChange": format_time(change.at) if change else None,
     }
 
 
 def _print_schedule(
-    machine: ScheduledMachine, calendar: Calendar, shown_time: datetime, now: datetime | None, days: int
+    machine: ScheduledMachine,
+    slot: Node | None,
+    calendar: Calendar,
+    shown_time: datetime,
+    *,
+    now: datetime | None,
+    days: int,
 ) -> None:
     """Print the title, the chart and the summary. `now` is None if `shown_time` comes from `--at`."""
     manual_override = parse_override(machine.metadata.annotations)
@@ -166,8 +178,13 @@ def _print_schedule(
         console.print("The machine stays out of service, because spec.killSwitch is true.")
     elif not machine.spec.is_enabled:
         console.print(f"The machine stays out of service, because {machine.spec.disabled_reason}.")
-    elif machine.spec.allows_claims_outside_windows:
+    elif allows_claims_outside_windows(machine, slot):
         console.print("Outside the windows, the machine is on demand.")
+
+
+def _find_slot(cluster: Cluster, machine: ScheduledMachine) -> Node | None:
+    slot_ref = machine.spec.slot_ref
+    return get_or_none(cluster.client, Node, slot_ref.name, machine.namespace) if slot_ref else None
 
 
 def _find_scheduled_machine(cluster: Cluster, name: str) -> ScheduledMachine:

@@ -4,13 +4,15 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
+from homelab_api.v2alpha1 import Reason
 from homelab_autoscaler.claim.sources import ROLLOUT, WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.controllers.demand.mounts import WatchedMounts
 from homelab_autoscaler.demand.idle import find_min_size_request
 from homelab_autoscaler.demand.plan import WakePlanner
 from homelab_autoscaler.demand.usage import Usage
-from homelab_autoscaler.lifecycle.rules.requests import MachineRequest, RequestInput
+from homelab_autoscaler.lifecycle.rules.requests import MachineRequest, RequestInput, find_veto
 from homelab_autoscaler.runtime import IncompleteListError
+from homelab_autoscaler.slot.schedule_mode import CLOSED_SCHEDULE_FIX
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -30,7 +32,7 @@ class PodRequests:
     Attributes:
         workloads: The cached pods and volumes.
         mounts: The mounts of standalone machines.
-        blocked: By the UID of a slot whose mode is *off*, the pods that need it. The wake controller sets this.
+        blocked: By slot UID, the pods that *off* or a closed schedule blocks. The wake controller sets this.
     """
 
     def __init__(self, workloads: Workloads, trigger: Trigger) -> None:
@@ -39,9 +41,14 @@ class PodRequests:
         self._trigger = trigger
 
     def find_blocked(self, inputs: RequestInput) -> Iterator[MachineRequest]:
-        """Yield the requests of pods that *off* overrules. They never count, and only the status shows them."""
-        pods = self.blocked.get(inputs.snapshot.slot.uid, ()) if inputs.snapshot.keep_off else ()
-        return (MachineRequest(WAKE_ON_DEMAND, pod) for pod in pods)
+        """Yield the requests of pods that *off* or a closed schedule overrules. Only the status shows them."""
+        snapshot, pods = inputs.snapshot, self.blocked.get(inputs.snapshot.slot.uid, ())
+        veto = find_veto(inputs, WAKE_ON_DEMAND) if pods else None
+        if snapshot.keep_off:
+            yield from (MachineRequest(WAKE_ON_DEMAND, pod) for pod in pods)
+        elif veto and veto.reason is Reason.SCHEDULE_ENDED and not (snapshot.live_claim or snapshot.is_running):
+            message = f"{veto.message}. {CLOSED_SCHEDULE_FIX}"
+            yield from (MachineRequest(WAKE_ON_DEMAND, pod, overruled_by=message) for pod in pods)
 
     def __call__(self, inputs: RequestInput) -> Iterator[MachineRequest]:
         """Keep a machine that is on, or has a claim, for the pods that need it and for the pool's `minSize`."""

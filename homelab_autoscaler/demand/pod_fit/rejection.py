@@ -28,6 +28,8 @@ class RejectionCause(Enum):
     FROZEN = auto()
     BLOCKED = auto()
     """A reclaim, a keep-off, a power cut or a kill switch."""
+    SCHEDULE = auto()
+    """The machine's schedule is closed."""
     BACKOFF = auto()
     ALREADY_ON = auto()
     UNAVAILABLE = auto()
@@ -51,4 +53,4 @@ class Rejection(NamedTuple):
     @property
     def is_blocker(self) -> bool:
         """Whether something outranks all wakes of the machine. The event of a pending pod always names that."""
-        return self.cause in {RejectionCause.FROZEN, RejectionCause.BLOCKED}
+        return self.cause in {RejectionCause.FROZEN, RejectionCause.BLOCKED, RejectionCause.SCHEDULE}

@@ -12,7 +12,6 @@ from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason
 from homelab_autoscaler.lifecycle.drain.eviction import is_overdue
 from homelab_autoscaler.lifecycle.node.patches import is_unschedulable
-from homelab_autoscaler.lifecycle.observation.slot_objects import is_on_demand_outside_windows
 from homelab_autoscaler.phase.usable import drain_taint_time
 from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
 from homelab_autoscaler.slot.moved_pods import owner_uid
@@ -186,7 +185,7 @@ def is_cancelled_if_stuck(snapshot: SlotSnapshot) -> bool:
     claim, group = snapshot.owning_claim, snapshot.group
     if claim is None or not claim.deleting or snapshot.is_kept_from_pods:
         return False
-    is_closed = end_reason(claim) is Reason.SCHEDULE_ENDED and not is_on_demand_outside_windows(snapshot.schedules)
+    is_closed = end_reason(claim) is Reason.SCHEDULE_ENDED and not snapshot.is_on_demand_outside_windows
     is_on_demand = source_of(claim) is WAKE_ON_DEMAND or (group is not None and group.spec.wake_on_demand is not None)
     return is_on_demand and not is_closed
 

@@ -45,6 +45,7 @@ from homelab_autoscaler.slot.reclaim_request import (
     return_grace_end,
 )
 from homelab_autoscaler.slot.requests import Off, StoredRequests, find_keep_off
+from homelab_autoscaler.slot.schedule_mode import allows_claims_outside_windows
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
@@ -216,6 +217,12 @@ class SlotObjects:
         """Whether the kill switch of the slot's schedule is on."""
         schedule = effective_schedule(self.schedules)
         return schedule is not None and schedule.spec.kill_switch
+
+    @property
+    def is_on_demand_outside_windows(self) -> bool:
+        """Whether the slot has a schedule, and may be claimed outside its windows."""
+        schedule = effective_schedule(self.schedules)
+        return schedule is not None and allows_claims_outside_windows(schedule, self.slot)
 
     @cached_property
     def power_cut(self) -> PowerCut | None:
@@ -399,9 +406,3 @@ def effective_schedule(schedules: Iterable[ScheduledMachine]) -> ScheduledMachin
     """Return the ScheduledMachine that the slot follows, out of all that refer to it, or None."""
     candidates = [schedule for schedule in schedules if not schedule.deleting]
     return min(candidates, key=creation_order, default=None)
-
-
-def is_on_demand_outside_windows(schedules: Iterable[ScheduledMachine]) -> bool:
-    """Return whether a slot with these schedules may be claimed outside their windows."""
-    schedule = effective_schedule(schedules)
-    return schedule is not None and schedule.spec.allows_claims_outside_windows

@@ -33,7 +33,7 @@ class MachineRequest:
         wakes: Whether it powers the machine on. Otherwise it only keeps a running machine on.
         end: Replaces the source's description of what ends it.
         is_polled: It can end without a watch event.
-        overruled_by: Why it does not count now, or "". `find_requests` sets this.
+        overruled_by: Why it does not count now, or "". `find_requests` sets this, unless the source has.
     """
 
     source: Source
@@ -171,7 +171,9 @@ def find_requests(inputs: RequestInput) -> list[MachineRequest]:
             continue
         for request in row.find(inputs):
             veto = find_veto(inputs, request.source)
-            requests.append(replace(request, overruled_by=veto.message) if veto else request)
+            requests.append(
+                replace(request, overruled_by=veto.message) if veto and not request.overruled_by else request
+            )
     return requests
 
 

@@ -265,7 +265,7 @@ def _unavailable_reason(
     for obstacle in find_obstacles(availability, now, settings):
         if not (is_running and obstacle.kind in IGNORED_WHILE_RUNNING):
             return obstacle.message
-    closed = schedule_evaluator.find_closed(schedules, now)
+    closed = schedule_evaluator.find_closed(availability.slot, schedules, now)
     return closed.message if closed is not None else None
 
 

@@ -94,6 +94,7 @@ class ObservedMachine:
         exists: The machine's claim or at least one of its Cluster API objects exists.
         is_started: The machine is booting or running, and is not being removed.
         terminating: The machine is being removed.
+        is_on_demand: Other sources may claim the machine outside the windows.
         outlasts_window: Another source has claimed the machine, and the schedule allows that outside its windows.
         may_run_pods: The machine has a node that may run pods. Otherwise it is removed without a grace period.
             It becomes False during the grace period when the node is empty.
@@ -111,6 +112,7 @@ class ObservedMachine:
     exists: bool = False
     is_started: bool = False
     terminating: bool = False
+    is_on_demand: bool = False
     outlasts_window: bool = False
     may_run_pods: bool = False
     in_intended_state: bool = False

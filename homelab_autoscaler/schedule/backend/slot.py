@@ -44,6 +44,7 @@ from homelab_autoscaler.schedule.backend.base import (
 from homelab_autoscaler.schedule.slot_schedule import has_grace_period, is_started, outlasts_window
 from homelab_autoscaler.schedule.snapshot import build_schedule_snapshot
 from homelab_autoscaler.schedule.table import ScheduleAction
+from homelab_autoscaler.slot.schedule_mode import allows_claims_outside_windows
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
@@ -179,9 +180,10 @@ def window_requests(states: ScheduleStateCache, inputs: RequestInput) -> Iterato
 
 def _observe(scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot, operator: SourceState) -> ObservedMachine:
     conflict = _slot_conflict(scheduled_machine, snapshot.schedules)
-    owning_claim = snapshot.owning_claim
+    owning_claim, is_on_demand = snapshot.owning_claim, allows_claims_outside_windows(scheduled_machine, snapshot.slot)
     if conflict is not None or owning_claim is None:
         return ObservedMachine(
+            is_on_demand=is_on_demand,
             in_intended_state=snapshot.keep_off is not None or snapshot.power_cut is not None,
             reclaimed=snapshot.is_reclaimed,
             returning=snapshot.is_returning,
@@ -197,7 +199,8 @@ def _observe(scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot, operat
         exists=True,
         is_started=is_started(owning_claim),
         terminating=not requested,
-        outlasts_window=outlasts_window(owning_claim, scheduled_machine),
+        is_on_demand=is_on_demand,
+        outlasts_window=outlasts_window(owning_claim, scheduled_machine, snapshot.slot),
         may_run_pods=is_ready
         and has_grace_period(snapshot)
         and not (is_closing and operator.is_node_empty(snapshot.node_name)),

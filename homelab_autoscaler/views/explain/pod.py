@@ -56,6 +56,7 @@ _FIXES: Final = {
     RejectionCause.BACKOFF: "Find out why those pods did not run. To skip the wait, power the machine on",
     RejectionCause.ALREADY_ON: "Fix what the scheduler reports",
     RejectionCause.BLOCKED: "For the fix, run `{explain}`",
+    RejectionCause.SCHEDULE: "For the fix, run `{explain}`",
     RejectionCause.UNAVAILABLE: "For the fix, run `{explain}`",
 }
 """The other causes need no fix, or their message already contains it."""

@@ -13,6 +13,7 @@ from homelab_autoscaler.actions.pods import AffectedPods, pods_to_delete, pods_t
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.slot.freeze import MAX_FREEZE_DURATION
 from homelab_autoscaler.slot.power_cut import why_claim_rejected
+from homelab_autoscaler.slot.schedule_mode import allows_claims_outside_windows
 from homelab_autoscaler.views.power_off import describe_power_off, why_stays_on
 from homelab_autoscaler.web.controls.bodies import ActionBody, ExtendBody, FreezeBody, ModeBody, ReclaimBody
 from homelab_autoscaler.web.controls.targets import MachineTarget, PoolTarget, ScheduleTarget, Target
@@ -214,13 +215,13 @@ def _offer_skip(schedule: ScheduleTarget) -> Offer | NotOffered:
         return NotOffered("has no window with a known end")
     if schedule.state.in_window:
         return _offer_closing(schedule, "Skip this window", "The open window closes now.")
-    if schedule.obj.spec.allows_claims_outside_windows:
+    if allows_claims_outside_windows(schedule.obj, schedule.slot):
         return Offer("Skip the next window", "The machine stays on demand during the next window.")
     return Offer("Skip the next window", "The schedule does not request the machine in the next window.")
 
 
 def _offer_closing(schedule: ScheduleTarget, label: str, effect: str) -> Offer:
-    who = "a pod or a user" if schedule.obj.spec.allows_claims_outside_windows else "a user"
+    who = "a pod or a user" if allows_claims_outside_windows(schedule.obj, schedule.slot) else "a user"
     unless = f" It stays on while {who} requests it." if schedule.obj.spec.slot_ref else ""
     power_off = describe_power_off(schedule.slot, by_user=False) if schedule.slot else "drained and powered off"
     return Offer(label, f"{effect} The machine is {power_off}.{unless}", _scheduled_pods(schedule))

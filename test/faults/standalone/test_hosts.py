@@ -146,7 +146,7 @@ OBSTACLES = {
     ),
     "reclaimed": lambda cluster: reclaim(cluster, "host"),
     "closed": lambda cluster: cluster.apply_schedule(
-        slot="host", schedule={"windows": [{"from": "20:00", "to": "21:00"}]}
+        slot="host", mode="Always", schedule={"windows": [{"from": "20:00", "to": "21:00"}]}
     ),
     "missing": lambda cluster: patch_slot(cluster, "m", dependsOn=["host", "nothing"]),
     "cycle": lambda cluster: patch_slot(cluster, "host", dependsOn=["m"]),

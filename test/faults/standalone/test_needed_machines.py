@@ -144,7 +144,7 @@ def test_excluded_namespace_wakes_nothing_and_only_its_mount_keeps_machine_on(cl
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("end", ["pod", "kill switch"])
 def test_mount_outlasts_schedule(cluster, end):
-    cluster.apply_schedule(schedule={"windows": [{"from": "09:01", "to": "09:06"}]})
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:01", "to": "09:06"}]}, mode="Always")
     wake(cluster)
     cluster.advance_to("09:15")
     assert (cluster.commands(), waiting_reason(cluster)) == (["on"], "Mounted")

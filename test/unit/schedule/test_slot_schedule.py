@@ -29,15 +29,15 @@ def slot_schedule():
 
 
 def test_slot_without_schedule_is_always_available(slot_schedule):
-    assert slot_schedule.find_closed([], NIGHT) is None
-    assert slot_schedule.describe([], NIGHT) == ""
+    assert slot_schedule.find_closed(None, [], NIGHT) is None
+    assert slot_schedule.describe(None, [], NIGHT) == ""
     assert slot_schedule.requires_machine([], NIGHT) is False
     assert slot_schedule.next_change_at([], NIGHT) is None
 
 
 def test_slot_is_available_only_while_window_is_open(slot_schedule):
-    assert slot_schedule.find_closed([office()], TEN) is None
-    closed = slot_schedule.find_closed([office()], NIGHT)
+    assert slot_schedule.find_closed(None, [office()], TEN) is None
+    closed = slot_schedule.find_closed(None, [office()], NIGHT)
     assert closed.message == 'schedule "office" is outside its window; the next window opens 2026-03-05T09:00:00Z'
     assert closed.until == datetime(2026, 3, 5, 9, tzinfo=UTC)
     assert slot_schedule.next_change_at([office()], TEN) == TEN.replace(hour=18)
@@ -70,15 +70,18 @@ def test_slot_is_available_only_while_window_is_open(slot_schedule):
     ],
 )
 def test_slot_unavailable_during_window_reports_reason(slot_schedule, changes, text):
-    closed = slot_schedule.find_closed([office(**changes)], TEN)
+    closed = slot_schedule.find_closed(None, [office(**changes)], TEN)
     assert closed.message == text
     assert closed.kill_switch == ("killSwitch" in changes)
 
 
 def test_open_window_requests_machine_unless_mode_is_on_demand(slot_schedule):
     always, on_demand = office(), office(name="other", mode="OnDemand")
-    assert slot_schedule.describe([always], TEN) == 'schedule "office" keeps the machine on until 2026-03-04T18:00:00Z'
-    assert slot_schedule.describe([on_demand], TEN) == 'schedule "other" allows claims until 2026-03-04T18:00:00Z'
+    assert (
+        slot_schedule.describe(None, [always], TEN)
+        == 'schedule "office" keeps the machine on until 2026-03-04T18:00:00Z'
+    )
+    assert slot_schedule.describe(None, [on_demand], TEN) == 'schedule "other" allows claims until 2026-03-04T18:00:00Z'
     assert [slot_schedule.requires_machine([machine], TEN) for machine in (always, on_demand)] == [True, False]
     assert not slot_schedule.requires_machine([always], NIGHT)
 
@@ -95,6 +98,6 @@ def test_oldest_schedule_that_is_not_being_deleted_applies():
 
 def test_disabled_schedule_has_no_next_opening(slot_schedule):
     disabled = [office({"enabled": False})]
-    assert slot_schedule.find_closed(disabled, NIGHT).until is None
+    assert slot_schedule.find_closed(None, disabled, NIGHT).until is None
     assert slot_schedule.next_change_at(disabled, NIGHT) is None
-    assert slot_schedule.describe(disabled, TEN) == 'schedule "office" is disabled'
+    assert slot_schedule.describe(None, disabled, TEN) == 'schedule "office" is disabled'

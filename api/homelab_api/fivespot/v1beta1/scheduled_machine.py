@@ -263,10 +263,11 @@ class ScheduledMachineSpec(Spec):
     """When the machine is in the cluster."""
     slot_ref: SlotRef | None = None
     """The slot that follows this schedule. Immutable. Omit it to create the machine with Cluster API instead."""
-    mode: Annotated[Mode, OneOf(tuple(Mode))] = Mode.ALWAYS
+    mode: Annotated[Mode | None, OneOf(tuple(Mode))] = None
     """Slots only. `Always` requests the machine while a window is open. `OnDemand` only allows other requests then.
 
     `OnDemandOutsideWindows` is like `Always`, but allows other requests at any time. A user's claim always counts.
+    Defaults to `OnDemandOutsideWindows` for a standalone machine, and to `Always` for a node.
     """
     cluster_name: Annotated[str | None, Bounds(min_length=1, max_length=63)] = None
     """The Cluster API cluster that the machine joins. Requires `bootstrapSpec` and `infrastructureSpec`."""
@@ -307,12 +308,6 @@ class ScheduledMachineSpec(Spec):
     def is_enabled(self) -> bool:
         """Whether both `spec.enabled` and `spec.schedule.enabled` are true."""
         return not self.disabled_fields
-
-    @property
-    def allows_claims_outside_windows(self) -> bool:
-        """Whether other sources may claim the machine at any time. Disabling and the kill switch prevent that."""
-        is_on_demand = self.slot_ref is not None and self.mode is Mode.ON_DEMAND_OUTSIDE_WINDOWS
-        return is_on_demand and self.is_enabled and not self.kill_switch
 
     @property
     def disabled_reason(self) -> str:

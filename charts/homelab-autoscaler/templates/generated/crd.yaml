@@ -7697,11 +7697,11 @@ spec:
                       type: object
                   type: object
                 mode:
-                  default: Always
                   description: |-
                     Slots only. `Always` requests the machine while a window is open. `OnDemand` only allows other requests then.
 
                     `OnDemandOutsideWindows` is like `Always`, but allows other requests at any time. A user's claim always counts.
+                    Defaults to `OnDemandOutsideWindows` for a standalone machine, and to `Always` for a node.
                   enum:
                     - Always
                     - OnDemand
@@ -8507,11 +8507,11 @@ spec:
                       type: object
                   type: object
                 mode:
-                  default: Always
                   description: |-
                     Slots only. `Always` requests the machine while a window is open. `OnDemand` only allows other requests then.
 
                     `OnDemandOutsideWindows` is like `Always`, but allows other requests at any time. A user's claim always counts.
+                    Defaults to `OnDemandOutsideWindows` for a standalone machine, and to `Always` for a node.
                   enum:
                     - Always
                     - OnDemand

@@ -28,7 +28,7 @@ from harness.monitors.base import (
     requests_machine,
     starts_deletion,
 )
-from harness.monitors.schedules import WindowTracker
+from harness.monitors.schedules import WindowTracker, is_on_demand_outside
 from harness.monitors.user_requests import read_record
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
@@ -223,7 +223,7 @@ class GroundTruthMonitor(Monitor):
     def is_outside_window(self, slot: str, at: datetime, state: ReplayState) -> bool:
         """Return whether the slot has a schedule that allows no claims now."""
         window = self._windows.for_slot(slot, at, state)
-        if window is None or window.machine.spec.allows_claims_outside_windows:
+        if window is None or is_on_demand_outside(window, state):
             return False
         return window.open is False and not window.machine.deleting
 

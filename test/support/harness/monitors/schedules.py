@@ -151,11 +151,18 @@ class OffOutsideWindow(Monitor):
                 yield f"machine {machine} is still on, {(now - overrun_start).total_seconds():.0f} s after its window"
 
 
+def is_on_demand_outside(window: WindowState, state: ReplayState) -> bool:
+    """Return whether requests other than a user's count outside the windows."""
+    spec, slot = window.machine.spec, state.objects.get(("slot", _slot_name(window.body)))
+    is_default = spec.mode is None and slot is not None and "probe" in slot["spec"]
+    return (is_default or spec.mode == "OnDemandOutsideWindows") and spec.is_enabled and not spec.kill_switch
+
+
 def _is_exempt(machine: str, window: WindowState, now: datetime, state: ReplayState) -> bool:
     reclaimed = any(body["spec"]["slotRef"]["name"] == machine for body in state.all("reclaim"))
     return reclaimed or any(
         may_be_requested_by_user(machine, now, state)
-        or (window.machine.spec.allows_claims_outside_windows and listed_sources(claim) != {"Schedule"})
+        or (is_on_demand_outside(window, state) and listed_sources(claim) != {"Schedule"})
         for claim in filter(requests_machine, state.claims(machine))
     )
 
