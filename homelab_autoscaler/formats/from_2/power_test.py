@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 _ANNOTATION: Final = "infra.homecluster.dev/power-test-passed"
 _PLACEMENT: Final = {"timeoutSeconds": 300, "nodeSelector": {}, "tolerations": []}
-_CONTAINER: Final = {"command": [], "args": [], "env": [], "volumes": []}
+_CONTAINER: Final[JsonObject] = {"command": [], "args": [], "env": [], "volumes": []}
 
 
 def convert_passed_test(slot: JsonObject) -> JsonObject:

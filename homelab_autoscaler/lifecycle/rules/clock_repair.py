@@ -29,9 +29,10 @@ if TYPE_CHECKING:
 
 def restarted_waits(snapshot: SlotSnapshot, settings: Settings) -> dict[str, str | None]:
     """Return the annotations that restart the waits which a jump of the clock has cut short."""
-    jump, slot, changes = snapshot.clock_jump, snapshot.slot, {}
+    jump, slot = snapshot.clock_jump, snapshot.slot
     if jump is None:
         return {}
+    changes: dict[str, str] = {}
     boot, command = Boot.read(slot), PowerOffCommand.read(slot)
     if jump.skipped_since(boot.since) and replace(snapshot, now=jump.before).kept_on_until:
         changes |= replace(boot, since=jump.after).changes_to(slot)
@@ -53,7 +54,8 @@ def rewound_annotations(
     snapshot: SlotSnapshot, plan: Mapping[datetime, datetime], settings: Settings
 ) -> dict[str, str | None]:
     """Return the annotations whose events the plan moves, or that have an end which the operator set too far ahead."""
-    now, changes = snapshot.now.replace(microsecond=0), {}
+    now = snapshot.now.replace(microsecond=0)
+    changes: dict[str, str] = {}
     for record in _read_records(snapshot.slot):
         if (corrected := _corrected(record, plan, now, settings)) != record:
             changes |= corrected.changes_to(snapshot.slot)

@@ -224,6 +224,15 @@ class TestClockBehind:
         reclaims.return_machine(user(cluster), cluster.slot())
 
     @staticmethod
+    def close_window(cluster):
+        start = cluster.time.now()
+        window = {"from": f"{start:%H:%M}", "to": f"{start + 2 * MINUTE:%H:%M}"}
+        cluster.apply_schedule(schedule={"windows": [window]}, gracefulShutdownTimeout="10m")
+        wait_until_ready(cluster)
+        cluster.create_pod("app")
+        cluster.advance_to(window["to"])
+
+    @staticmethod
     def assert_stays_on_for_the_wait(cluster, began):
         cluster.run(began + 590 - cluster.seconds)
         assert cluster.power() == "up"
@@ -240,7 +249,7 @@ class TestClockBehind:
         self.assert_stays_on_for_the_wait(cluster, began)
 
     @pytest.mark.exhaustive
-    @pytest.mark.parametrize("wait", ["become_idle", "power_on_manually", "return_machine"])
+    @pytest.mark.parametrize("wait", ["become_idle", "power_on_manually", "return_machine", "close_window"])
     def test_wait_that_begins_meanwhile_is_not_shortened(self, cluster, wait):
         move_clock(cluster, -HOUR, restart=True)
         cluster.run(130)
@@ -277,7 +286,10 @@ class TestClockBehind:
     def test_ended_off_does_not_overrule_a_later_on(self, cluster):
         modes.set_off(user(cluster), cluster.slot(), cluster.time.now() + MINUTE)
         cluster.run(90)
-        set_on(cluster, HOUR)
+        off = StoredRequests.read(cluster.slot()).off
+        modes.wake_until(user(cluster), cluster.slot(), cluster.time.now() + HOUR)
+        assert StoredRequests.read(cluster.slot()).off == off, "the user may lack the permission to change it"
+        wait_until_ready(cluster)
         move_clock(cluster, -HOUR)
         cluster.run(400)
         assert (cluster.commands(), StoredRequests.read(cluster.slot()).off) == (["on"], None)

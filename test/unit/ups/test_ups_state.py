@@ -7,6 +7,7 @@ import pytest
 from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UNREACHABLE, UPS_SPEC
 
 from homelab_api.v2alpha1 import Group
+from homelab_autoscaler.runtime import ClockJump
 from homelab_autoscaler.ups.reading import Reading
 from homelab_autoscaler.ups.state import next_status, resume_annotation
 
@@ -143,3 +144,12 @@ def test_charge_on_mains_is_stored_in_steps():
         group = apply(group, 0, Reading(charge=charge))
         stored.append(group.status.ups.charge)
     assert stored == [88, 88, 88, 93, 93, 100, 100]
+
+
+@pytest.mark.parametrize(("readings", "state"), [([BATTERY], "OnBattery"), ([LOW_BATTERY, MAINS], "Recovering")])
+def test_jump_of_the_clock_restarts_the_wait(readings, state):
+    group, jump = new_group(), ClockJump(START + timedelta(seconds=5), START + timedelta(days=1))
+    for reading in readings:
+        group = apply(group, 0, reading)
+    status = next_status(group, readings[-1], jump.after, jump=jump)
+    assert (status.state, status.since) == (state, jump.after)
