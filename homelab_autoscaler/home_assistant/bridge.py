@@ -12,9 +12,10 @@ import structlog
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import format_time
 from homelab_autoscaler.formats.from_1.mqtt_topics import may_have_old_entities, with_old_entities
+from homelab_autoscaler.formats.version import FORMAT
 from homelab_autoscaler.home_assistant.broker import BrokerError, Connection
 from homelab_autoscaler.home_assistant.commands import Command, reject_action_on_all_switches
-from homelab_autoscaler.home_assistant.discovery import FORMAT, OFFLINE, ONLINE, device_config, device_messages
+from homelab_autoscaler.home_assistant.discovery import OFFLINE, ONLINE, device_config, device_messages
 from homelab_autoscaler.home_assistant.ownership import TopicsInUseError, check_ownership
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.cache.backoff import Backoff, BackoffOptions
@@ -215,7 +216,7 @@ class Bridge:
     def _publish_devices(self, connection: Connection, devices: dict[str, HomeAssistantDevice]) -> None:
         self._last_commands = {key: entry for key, entry in self._last_commands.items() if key in devices}
         # The format comes first, because an owner without a format means an earlier version.
-        messages = {} if self._has_old_entities else {self._topics.format: FORMAT}
+        messages = {} if self._has_old_entities else {self._topics.format: str(FORMAT)}
         messages[self._topics.owner] = self._topics.cluster_uid
         for key, device in devices.items():
             messages |= device_messages(self._topics, device, self._last_commands.get(key))

@@ -23,8 +23,6 @@ if TYPE_CHECKING:
 
 ONLINE: Final = "online"
 OFFLINE: Final = "offline"
-FORMAT: Final = "3"
-"""The version of the retained messages. Raise it, and add a conversion, when an entity or a topic disappears."""
 CONTROLS: Final[dict[Control, JsonObject]] = {
     Control.MODE: {"platform": "select", "name": "Mode", "icon": "mdi:power-settings"},
     Control.WAKE_FOR: {
@@ -107,7 +105,7 @@ class Topics:
 
     @property
     def format(self) -> str:
-        """The topic with `FORMAT`. It is published once Home Assistant has no entities of an earlier format."""
+        """The topic with the format number. It is published once Home Assistant has no old entities."""
         return f"{_ROOT}/{self.cluster}/format"
 
     @property

@@ -12,6 +12,7 @@ from pydantic import AfterValidator, BeforeValidator, Field
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import KubeModel
 from homelab_autoscaler.formats.from_1.power_result import convert_result
+from homelab_autoscaler.formats.version import FORMAT
 from homelab_autoscaler.power.request import PowerAction
 
 MAX_MESSAGE_LENGTH: Final = 900
@@ -55,8 +56,6 @@ USE_ANSWERS: Final = frozenset({Activity.IN_USE, Activity.GUEST})
 FAILED_ANSWERS: Final = frozenset({Activity.UNKNOWN, Activity.UNREACHABLE})
 
 
-_FORMAT: Final = 3
-"""Written into each result. Raise it, and add a conversion, when a field changes its name or meaning."""
 NOTHING_SENT_CODES: Final = frozenset(ExitCode) - {ExitCode.DONE, ExitCode.UNCONFIRMED}
 """The exit codes which guarantee that no command took effect."""
 _LABELS: Final[dict[int, str]] = {
@@ -124,7 +123,7 @@ class PowerResult(KubeModel):
     def serialize(self) -> str:
         """Return the termination message. Only `message` is shortened to fit `MAX_RESULT_BYTES`."""
         fields = self.model_dump(mode="json", by_alias=True, exclude_defaults=True)
-        text = json.dumps(fields | {"format": _FORMAT}, ensure_ascii=False, separators=(",", ":"))
+        text = json.dumps(fields | {"format": FORMAT}, ensure_ascii=False, separators=(",", ":"))
         if len(text.encode()) <= MAX_RESULT_BYTES or not self.message:
             return text
         return self.model_copy(update={"message": self.message[: len(self.message) * 3 // 4]}).serialize()
@@ -145,6 +144,6 @@ class PowerResult(KubeModel):
 def _in_current_format(text: str) -> str:
     """Return the JSON text of a result, which an earlier version may have written. Raises ValueError."""
     fields = json.loads(text)
-    if not isinstance(fields, dict) or fields.get("format", _FORMAT) != _FORMAT:
+    if not isinstance(fields, dict) or fields.get("format", FORMAT) not in range(1, FORMAT + 1):
         raise ValueError("the result has an unknown format")
     return json.dumps(convert_result(fields))
