@@ -21,6 +21,7 @@ from homelab_autoscaler.demand.pod_fit.moves import Destinations
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.pod_fit.selectors import label_term, matches
 from homelab_autoscaler.phase import is_being_scaled_down, unusable_reason
+from homelab_autoscaler.slot.empty_dirs import describe_data
 from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
@@ -202,10 +203,12 @@ class Usage:
                 )
             yield _Eviction.ALWAYS
         yield _check_return(pod, self._drop_superseded(releases, pod), self.now)
+        if safe_to_evict != "true" and pod.state.empty_dir:
+            yield BlockingPod(pod, *describe_data(pod.state.empty_dir))
         if self._is_on_only_for_rollout(slot) and _check_replacement(pod) is None:
             yield _Eviction.ALWAYS
         if safe_to_evict != "true":
-            yield _check_local_data(pod)
+            yield _check_host_path(pod)
         if pod.state.priority < self._priority_cutoff:
             yield _Eviction.ALWAYS
         if safe_to_evict != "true":
@@ -320,15 +323,10 @@ def _check_return(pod: PodSummary, releases: Sequence[MovedPods], now: datetime)
     return None
 
 
-def _check_local_data(pod: PodSummary) -> BlockingPod | None:
+def _check_host_path(pod: PodSummary) -> BlockingPod | None:
     if pod.state.host_path:
         reason = f'has the hostPath volume "{pod.state.host_path}"'
         return BlockingPod(pod, reason, f"if it can run without the files of this node, {_ANNOTATE}")
-    # A Deployment loses its emptyDir volumes at every rollout. Only its ReplicaSets set this label.
-    is_in_deployment = pod.controller_kind == "ReplicaSet" and "pod-template-hash" in pod.metadata.labels
-    if pod.state.empty_dir and not is_in_deployment:
-        reason = f'has data in the emptyDir volume "{pod.state.empty_dir}"'
-        return BlockingPod(pod, reason, f"if that data may be lost, {_ANNOTATE}")
     return None
 
 

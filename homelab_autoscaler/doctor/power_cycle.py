@@ -19,7 +19,7 @@ from homelab_autoscaler.demand.machine_needs import MachineNeeds
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.doctor.pool import slow_boot_advice
 from homelab_autoscaler.install.roles import MANAGER
-from homelab_autoscaler.lifecycle.drain.eviction import needs_eviction
+from homelab_autoscaler.lifecycle.drain.eviction import find_pods_with_data, needs_eviction
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, NotFoundError
 from homelab_autoscaler.slot.depends_on import HostRecord, find_dependents
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from datetime import datetime, timedelta
 
     from homelab_api.core import CoreNode, Job
+    from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.claim.availability import AvailabilityInput
     from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.settings import Settings
@@ -75,7 +76,7 @@ def power_cycle_blockers(
     )
     # A running machine is powered off first, so it must be possible to drain its node.
     if slot_state.node is not None and has_testable_claim(slot_state):
-        yield from _node_blockers(client, slot_state.node)
+        yield from _node_blockers(client, slot_state.node, slot_state.group)
 
 
 def _power_off_blockers(client: Client, slot: Node) -> Iterator[str]:
@@ -102,11 +103,14 @@ def _slots_under_test(client: Client, slot: Node) -> list[str]:
     ]
 
 
-def _node_blockers(client: Client, node: CoreNode) -> Iterator[str]:
+def _node_blockers(client: Client, node: CoreNode, group: Group | None) -> Iterator[str]:
     """Yield the reasons why this node must not be powered off. Evictions are tested with dry runs."""
     if marker := control_plane_marker(node):
         yield f"node {node.name} has a control plane role ({marker}) and must stay on"
+    with_data = find_pods_with_data(client, node.name, group)
     for pod in filter(needs_eviction, client.list(Pod, field_selector=f"spec.nodeName={node.name}").items):
+        if pod.uid in with_data:
+            yield f"pod {pod.namespace}/{pod.name} would be evicted, and {with_data[pod.uid]}"
         if pod.metadata.labels.get("app.kubernetes.io/name") == MANAGER or names.LABEL_MANAGER in pod.metadata.labels:
             yield f"node {node.name} runs the operator, which is needed to power it on again. Move the operator first"
         try:

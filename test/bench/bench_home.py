@@ -123,8 +123,8 @@ class Observer:
             allowed = self._home.budgets.get((NAMESPACE, app.name))["status"].get("disruptionsAllowed", 0)
             if sum(self._app_of(other) is app for other in self._home.pods_on(machine)) > allowed:
                 return True
-        has_local_data = app.kind == "StatefulSet" and app.has_empty_dir
-        return bool(app.machine) or has_local_data or owner_kind(pod) == "Job" or objects.uid(pod) in self._came_back
+        is_tied = app.machine or app.has_local_data or owner_kind(pod) == "Job"
+        return bool(is_tied) or objects.uid(pod) in self._came_back
 
 
 def powered_periods(home: HomeCluster, machine: str) -> list[tuple[float, float]]:

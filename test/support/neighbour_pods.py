@@ -12,8 +12,10 @@ def pod_template(name, row, node=""):
     """Return the row's pod template. `node` is the node of a pinned pod."""
     ports = [{"containerPort": port, "hostPort": port} for port in row.get("hostPorts", ())]
     tolerations = (entry.partition(":") for entry in row.get("tolerations", ()))
+    empty_dirs = (entry.partition("=") for entry in row.get("emptyDirs", ()))
+    mounts = [{"name": name, "mountPath": path} for name, _, path in empty_dirs if path]
     spec = {
-        "containers": [{"name": "c", "image": "v1", "ports": ports}],
+        "containers": [{"name": "c", "image": "v1", "ports": ports, "volumeMounts": mounts}],
         "restartPolicy": row.get("restartPolicy", "OnFailure" if row["owner"] == "Job" else "Always"),
         "volumes": list(_volumes(name, row)),
         "nodeSelector": row.get("nodeSelector", {}) | ({HOSTNAME: node} if row.get("pinned") else {}),
@@ -38,7 +40,7 @@ def _volumes(pod_name, row):
         name, _, path = entry.rpartition("=")
         yield {"name": name or f"host-{number}", "hostPath": {"path": path}}
     for entry in row.get("emptyDirs", ()):
-        name, _, medium = entry.partition(":")
+        name, _, medium = entry.partition("=")[0].partition(":")
         yield {"name": name, "emptyDir": {"medium": medium}}
     if "claim" in row:
         yield {"name": "claim", "persistentVolumeClaim": {"claimName": pod_name}}

@@ -5,7 +5,7 @@
 # keepsOn       false, or a part of the reason. One replica is on the machine, and three other nodes stay on.
 # owner         the kind of the controller, after its API version if it is a custom resource
 # hostPaths     PATH, or VOLUME=PATH
-# emptyDirs     VOLUME, or VOLUME:MEDIUM
+# emptyDirs     VOLUME=MOUNT_PATH or VOLUME:MEDIUM, and only VOLUME for a DaemonSet. The paths were not rendered.
 # claim         whether the pod's PersistentVolume is `local` or on the `network`
 # tolerations   KEY, or KEY:EFFECT. The key `any` matches every taint.
 # antiAffinity  between the replicas, by host name. `spread` is a required topology spread of the same kind.
@@ -19,8 +19,8 @@ Longhorn:
   pods:
     longhorn-manager: {keepsOn: false, owner: DaemonSet, hostPaths: [/boot/, /dev/, /proc/, /etc/, /var/lib/longhorn/]}
     longhorn-driver-deployer: {keepsOn: false, owner: Deployment}
-    longhorn-ui: {keepsOn: false, owner: Deployment, replicas: 2, emptyDirs: [nginx-cache, nginx-config, var-run],
-      antiAffinity: preferred}
+    longhorn-ui: {keepsOn: false, owner: Deployment, replicas: 2, emptyDirs: [nginx-cache=/var/cache/nginx/,
+      nginx-config=/var/config/nginx/, var-run=/var/run/], antiAffinity: preferred}
     longhorn-post-upgrade: {keepsOn: running Job, owner: Job}
     longhorn-pre-upgrade: {keepsOn: hostPath, owner: Job, hostPaths: [/proc/]}
     longhorn-uninstall: {keepsOn: running Job, owner: Job}
@@ -52,7 +52,8 @@ Rook with Ceph CSI:
   read: [rook/rook v1.20.6, ceph/ceph-csi-operator v1.0.4]
   pods:
     ceph-csi-controller-manager: {keepsOn: false, owner: Deployment}
-    rook-ceph-operator: {keepsOn: false, owner: Deployment, emptyDirs: [rook-config, default-config-dir],
+    rook-ceph-operator: {keepsOn: false, owner: Deployment,
+      emptyDirs: [rook-config=/var/lib/rook, default-config-dir=/etc/ceph],
       tolerations: ["node.kubernetes.io/unreachable:NoExecute"]}
     rook-ceph-mon: {keepsOn: ceph-daemon-data, owner: Deployment,
       hostPaths: [ceph-daemons-sock-dir=/var/lib/rook/exporter, rook-ceph-log=/var/lib/rook/rook-ceph/log,
@@ -66,15 +67,18 @@ Rook with Ceph CSI:
       /run/udev, /], pinned: true}
     rook-ceph-mgr: {keepsOn: false, owner: Deployment, hostPaths: [ceph-daemons-sock-dir=/var/lib/rook/exporter,
       rook-ceph-log=/var/lib/rook/rook-ceph/log, rook-ceph-crash=/var/lib/rook/rook-ceph/crash],
-      emptyDirs: [ceph-daemon-data, rook-config, default-config-dir], replicas: 2,
+      emptyDirs: [ceph-daemon-data=/var/lib/ceph/mgr/ceph-a, rook-config=/var/lib/rook, default-config-dir=/etc/ceph],
+      replicas: 2,
       tolerations: ["node.kubernetes.io/unreachable:NoExecute"], antiAffinity: required, budget: {maxUnavailable: 1}}
     rook-ceph-mds: {keepsOn: false, owner: Deployment, hostPaths: [ceph-daemons-sock-dir=/var/lib/rook/exporter,
       rook-ceph-log=/var/lib/rook/rook-ceph/log, rook-ceph-crash=/var/lib/rook/rook-ceph/crash],
-      emptyDirs: [ceph-daemon-data], replicas: 2, tolerations: ["node.kubernetes.io/unreachable:NoExecute"],
+      emptyDirs: [ceph-daemon-data=/var/lib/ceph/mds/ceph-a],
+      replicas: 2, tolerations: ["node.kubernetes.io/unreachable:NoExecute"],
       budget: {minAvailable: 1}}
     rook-ceph-rgw: {keepsOn: false, owner: Deployment, hostPaths: [ceph-daemons-sock-dir=/var/lib/rook/exporter,
       rook-ceph-log=/var/lib/rook/rook-ceph/log, rook-ceph-crash=/var/lib/rook/rook-ceph/crash],
-      emptyDirs: [ceph-daemon-data], tolerations: ["node.kubernetes.io/unreachable:NoExecute"], antiAffinity: preferred}
+      emptyDirs: [ceph-daemon-data=/var/lib/ceph/rgw/ceph-a],
+      tolerations: ["node.kubernetes.io/unreachable:NoExecute"], antiAffinity: preferred}
     rook-ceph-crashcollector: {keepsOn: false, owner: Deployment,
       hostPaths: [ceph-daemons-sock-dir=/var/lib/rook/exporter, rook-ceph-log=/var/lib/rook/rook-ceph/log,
       rook-ceph-crash=/var/lib/rook/rook-ceph/crash], pinned: true}
@@ -92,7 +96,7 @@ democratic-csi:
     democratic-csi-node: {keepsOn: false, owner: DaemonSet, hostPaths: [/var/lib/kubelet/plugins/org.democratic-csi.nfs,
       /var/lib/kubelet/plugins, /var/lib/kubelet/plugins_registry, /var/lib/kubelet, /dev, /lib/modules, /etc/localtime,
       /run/udev, /sys, /], nodeSelector: {kubernetes.io/os: linux}}
-    democratic-csi-controller: {keepsOn: false, owner: Deployment, emptyDirs: [socket-dir],
+    democratic-csi-controller: {keepsOn: false, owner: Deployment, emptyDirs: [socket-dir=/csi],
       nodeSelector: {kubernetes.io/os: linux}}
 
 NFS CSI driver:
@@ -101,7 +105,8 @@ NFS CSI driver:
     csi-nfs-node: {keepsOn: false, owner: DaemonSet, hostPaths: [/var/lib/kubelet/plugins/csi-nfsplugin,
       /var/lib/kubelet/pods, /var/lib/kubelet/plugins_registry], tolerations: [any],
       nodeSelector: {kubernetes.io/os: linux}}
-    csi-nfs-controller: {keepsOn: false, owner: Deployment, hostPaths: [/var/lib/kubelet/pods], emptyDirs: [socket-dir],
+    csi-nfs-controller: {keepsOn: false, owner: Deployment, hostPaths: [/var/lib/kubelet/pods],
+      emptyDirs: [socket-dir=/csi],
       tolerations: ["node-role.kubernetes.io/master:NoSchedule", "node-role.kubernetes.io/controlplane:NoSchedule",
       "node-role.kubernetes.io/control-plane:NoSchedule", "CriticalAddonsOnly:NoSchedule"],
       nodeSelector: {kubernetes.io/os: linux}}
@@ -126,21 +131,22 @@ OpenEBS:
       "node.kubernetes.io/not-ready:NoExecute"], nodeSelector: {kubernetes.io/arch: amd64}}
     openebs-api-rest: {keepsOn: false, owner: Deployment, tolerations: ["node.kubernetes.io/unreachable:NoExecute",
       "node.kubernetes.io/not-ready:NoExecute"], nodeSelector: {kubernetes.io/arch: amd64}}
-    openebs-csi-controller: {keepsOn: false, owner: Deployment, emptyDirs: [socket-dir],
+    openebs-csi-controller: {keepsOn: false, owner: Deployment, emptyDirs: [socket-dir=/csi],
       nodeSelector: {kubernetes.io/arch: amd64}}
     openebs-obs-callhome: {keepsOn: false, owner: Deployment, nodeSelector: {kubernetes.io/arch: amd64}}
     openebs-operator-diskpool: {keepsOn: false, owner: Deployment, nodeSelector: {kubernetes.io/arch: amd64}}
     openebs-etcd: {keepsOn: fits on no other node, owner: StatefulSet, replicas: 3, claim: local,
       antiAffinity: required, budget: {minAvailable: 51%}}
-    openebs-loki: {keepsOn: emptyDir, owner: StatefulSet, emptyDirs: [tmp], claim: local}
-    openebs-nats: {keepsOn: false, owner: StatefulSet, replicas: 3, emptyDirs: [pid], budget: {maxUnavailable: 1},
-      labels: {app.kubernetes.io/name: nats}}
+    openebs-loki: {keepsOn: fits on no other node, owner: StatefulSet, emptyDirs: [tmp=/tmp], claim: local}
+    openebs-nats: {keepsOn: false, owner: StatefulSet, replicas: 3, emptyDirs: [pid=/var/run/nats],
+      budget: {maxUnavailable: 1}}
     openebs-lvm-localpv-node: {keepsOn: false, owner: DaemonSet, hostPaths: [/dev, /var/lib/kubelet/plugins_registry/,
       /var/lib/kubelet/plugins/lvm-localpv/, /var/lib/kubelet/]}
-    openebs-lvm-localpv-controller: {keepsOn: false, owner: Deployment, emptyDirs: [socket-dir], antiAffinity: required}
+    openebs-lvm-localpv-controller: {keepsOn: false, owner: Deployment, emptyDirs: [socket-dir=/csi],
+      antiAffinity: required}
     openebs-zfs-localpv-node: {keepsOn: false, owner: DaemonSet, hostPaths: [/dev, /home/keys, /,
       /var/lib/kubelet/plugins_registry/, /var/lib/kubelet/plugins/zfs-localpv/, /var/lib/kubelet/]}
-    openebs-zfs-localpv-controller: {keepsOn: false, owner: Deployment, emptyDirs: [socket-dir]}
+    openebs-zfs-localpv-controller: {keepsOn: false, owner: Deployment, emptyDirs: [socket-dir=/csi]}
     init-pvc: {keepsOn: hostPath, owner: none, hostPaths: [/var/openebs/local, /dev/], pinned: true,
       restartPolicy: Never}
 
@@ -225,32 +231,35 @@ kube-prometheus-stack:
   pods:
     prometheus-node-exporter: {keepsOn: false, owner: DaemonSet, hostPaths: [/proc, /sys, /],
       tolerations: ["any:NoSchedule"], nodeSelector: {kubernetes.io/os: linux}, nodeAffinity: required}
-    grafana: {keepsOn: false, owner: Deployment, emptyDirs: [storage, search, sc-dashboard-volume,
-      sc-datasources-volume]}
+    grafana: {keepsOn: storage, owner: Deployment, emptyDirs: [storage=/var/lib/grafana, search=/var/lib/grafana-search,
+      sc-dashboard-volume=/tmp/dashboards, sc-datasources-volume=/etc/grafana/provisioning/datasources]}
     kube-state-metrics: {keepsOn: false, owner: Deployment}
     kube-prometheus-stack-operator: {keepsOn: false, owner: Deployment}
     kube-prometheus-stack-admission-create: {keepsOn: running Job, owner: Job}
     kube-prometheus-stack-admission-patch: {keepsOn: running Job, owner: Job}
-    prometheus: {keepsOn: prometheus-db, owner: StatefulSet, emptyDirs: ["config-out:Memory", prometheus-db],
+    prometheus: {keepsOn: prometheus-db, owner: StatefulSet, emptyDirs: ["config-out:Memory",
+      prometheus-db=/prometheus],
       antiAffinity: preferred}
-    alertmanager: {keepsOn: alertmanager-db, owner: StatefulSet, emptyDirs: ["config-out:Memory", alertmanager-db],
+    alertmanager: {keepsOn: alertmanager-db, owner: StatefulSet, emptyDirs: ["config-out:Memory",
+      alertmanager-db=/alertmanager],
       antiAffinity: preferred}
 
 CloudNativePG:
   rendered: [cloudnative-pg/charts 0.29.0]
   read: [cloudnative-pg/cloudnative-pg v1.30.0]
   pods:
-    cloudnative-pg: {keepsOn: false, owner: Deployment, emptyDirs: [scratch-data]}
-    postgres-primary: {keepsOn: PodDisruptionBudget, owner: postgresql.cnpg.io/v1/Cluster, emptyDirs: [scratch-data,
-      "shm:Memory"], claim: network, antiAffinity: preferred, budget: {minAvailable: 1}}
-    postgres-replica: {keepsOn: false, owner: postgresql.cnpg.io/v1/Cluster, emptyDirs: [scratch-data, "shm:Memory"],
+    cloudnative-pg: {keepsOn: false, owner: Deployment, emptyDirs: [scratch-data=/controller]}
+    postgres-primary: {keepsOn: PodDisruptionBudget, owner: postgresql.cnpg.io/v1/Cluster,
+      emptyDirs: [scratch-data=/controller, "shm:Memory"], claim: network, antiAffinity: preferred, budget: {minAvailable: 1}}
+    postgres-replica: {keepsOn: false, owner: postgresql.cnpg.io/v1/Cluster,
+      emptyDirs: [scratch-data=/controller, "shm:Memory"],
       replicas: 2, claim: network, antiAffinity: preferred, budget: {minAvailable: 1}}
     postgres-replica-on-local-volume: {keepsOn: fits on no other node, owner: postgresql.cnpg.io/v1/Cluster,
-      emptyDirs: [scratch-data, "shm:Memory"], replicas: 2, claim: local, antiAffinity: preferred,
+      emptyDirs: [scratch-data=/controller, "shm:Memory"], replicas: 2, claim: local, antiAffinity: preferred,
       budget: {minAvailable: 1}}
-    postgres-initdb: {keepsOn: emptyDir, owner: Job, emptyDirs: [scratch-data, "shm:Memory"], claim: network,
+    postgres-initdb: {keepsOn: running Job, owner: Job, emptyDirs: [scratch-data=/controller, "shm:Memory"], claim: network,
       antiAffinity: preferred}
-    pgbouncer: {keepsOn: false, owner: Deployment, emptyDirs: [scratch-data]}
+    pgbouncer: {keepsOn: false, owner: Deployment, emptyDirs: [scratch-data=/controller]}
 
 KEDA:
   rendered: [kedacore/charts 2.20.2 and HTTP add-on 0.15.0]
@@ -270,7 +279,7 @@ k3s:
     k3s-io/k3s 0362e38 (local-path), k3s-io/k3s 02a5bee (metrics-server), k3s-io/k3s 02a8f93 (Traefik),
     k3s-io/k3s 0821db5 (ServiceLB)]
   pods:
-    traefik: {keepsOn: false, owner: Deployment, emptyDirs: [data, tmp], tolerations: [CriticalAddonsOnly,
+    traefik: {keepsOn: data, owner: Deployment, emptyDirs: [data=/data, tmp=/tmp], tolerations: [CriticalAddonsOnly,
       "node-role.kubernetes.io/control-plane:NoSchedule", "node-role.kubernetes.io/master:NoSchedule"]}
     coredns: {keepsOn: false, owner: Deployment, tolerations: [CriticalAddonsOnly,
       "node-role.kubernetes.io/control-plane:NoSchedule", "node-role.kubernetes.io/master:NoSchedule"],
@@ -279,7 +288,7 @@ k3s:
       "node-role.kubernetes.io/control-plane:NoSchedule", "node-role.kubernetes.io/master:NoSchedule"]}
     local-path-helper: {keepsOn: hostPath, owner: none, hostPaths: [/var/lib/rancher/k3s/storage],
       tolerations: ["node.kubernetes.io/disk-pressure:NoSchedule"], pinned: true, restartPolicy: Never}
-    metrics-server: {keepsOn: false, owner: Deployment, emptyDirs: [tmp-dir], tolerations: [CriticalAddonsOnly,
+    metrics-server: {keepsOn: false, owner: Deployment, emptyDirs: [tmp-dir=/tmp], tolerations: [CriticalAddonsOnly,
       "node-role.kubernetes.io/control-plane:NoSchedule", "node-role.kubernetes.io/master:NoSchedule"]}
     svclb: {keepsOn: false, owner: DaemonSet, tolerations: [CriticalAddonsOnly,
       "node-role.kubernetes.io/control-plane:NoSchedule", "node-role.kubernetes.io/master:NoSchedule"]}

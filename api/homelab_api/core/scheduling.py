@@ -27,6 +27,13 @@ class ContainerPort(KubeModel):
     protocol: str = "TCP"
 
 
+class VolumeMount(KubeModel):
+    """Where a container mounts a volume, or a part of it."""
+
+    name: str = ""
+    mount_path: str = ""
+
+
 class SchedulingContainer(KubeModel):
     """A container. An init container with the restart policy `Always` is a sidecar."""
 
@@ -37,12 +44,18 @@ class SchedulingContainer(KubeModel):
     resources: Resources = Resources()
     ports: tuple[ContainerPort, ...] = ()
     restart_policy: str = ""
+    volume_mounts: tuple[VolumeMount, ...] = ()
 
 
 class EmptyDir(KubeModel):
     """A volume that is deleted with its pod."""
 
     medium: str = ""
+
+    @property
+    def is_on_disk(self) -> bool:
+        """Whether the volume is stored neither in memory nor in huge pages."""
+        return not self.medium.startswith(("Memory", "HugePages"))
 
 
 class HostPath(KubeModel):
@@ -182,6 +195,11 @@ class SchedulingStatus(KubeModel):
     container_statuses: tuple[ContainerAllocation, ...] = ()
     init_container_statuses: tuple[ContainerAllocation, ...] = ()
     resource_claim_statuses: tuple[PodResourceClaim, ...] = ()
+
+    @property
+    def may_have_run(self) -> bool:
+        """Whether a container may have run. A pod is still pending while only some of its containers run."""
+        return self.phase != "Pending" or bool(self.container_statuses or self.init_container_statuses)
 
 
 class PodManifest(KubeObject):

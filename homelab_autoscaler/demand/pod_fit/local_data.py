@@ -1,4 +1,4 @@
-"""Recognizes the `hostPath` and `emptyDir` volumes that a pod can leave behind. Every other one may hold data.
+"""Recognizes the `hostPath` volumes that a pod can leave behind. Every other one may hold data.
 
 `test/support/neighbour_pods.yaml` lists the volumes of common add-ons.
 """
@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
     from homelab_api.core.scheduling import SchedulingVolume
-    from homelab_api.meta import ObjectMeta
 
 _WITHOUT_DATA: Final = re.compile(
     r"""
@@ -45,13 +44,3 @@ def is_host_data(volume: SchedulingVolume) -> bool:
         or _IN_KUBELET_DIRECTORY.fullmatch(path.partition("/kubelet/")[2])
         or _ROOK_DIRECTORIES.get(volume.name) == parts[-1]
     )
-
-
-def is_pod_data(volume: SchedulingVolume, pod: ObjectMeta) -> bool:
-    """Return whether this is an `emptyDir` volume on disk that may hold data."""
-    if volume.empty_dir is None or volume.empty_dir.medium == "Memory":
-        return False
-    owner = pod.controller_owner()
-    if owner is not None and owner.api_version.startswith("postgresql.cnpg.io/"):
-        return volume.name != "scratch-data"  # Sockets and temporary files. The database is always on a claim.
-    return (pod.labels.get("app.kubernetes.io/name"), volume.name) != ("nats", "pid")

@@ -15,15 +15,15 @@ from homelab_api.core.pod import pvc_names
 from homelab_api.core.scheduling import DaemonSetManifest, PodManifest, SchedulingSpec, SchedulingStatus
 from homelab_api.meta import KubeObject, ObjectMeta, OwnerReference, abbreviate
 from homelab_api.partial import from_stored_json
-from homelab_autoscaler.demand.pod_fit.local_data import is_host_data, is_pod_data
+from homelab_autoscaler.demand.pod_fit.local_data import is_host_data
 from homelab_autoscaler.demand.pod_fit.needs import Needs, read_needs
 from homelab_autoscaler.demand.pod_fit.shares import servers_of_volume
 from homelab_autoscaler.runtime.client.decoding import trim_to_model
+from homelab_autoscaler.slot.empty_dirs import find_data_volume, find_unmarked_volumes
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
-_SAFE_LOCAL_VOLUMES: Final = f"{names.ANNOTATION_SAFE_TO_EVICT}-local-volumes"
 _USED_ANNOTATIONS: Final = (
     names.ANNOTATION_MIRROR_POD,
     names.ANNOTATION_NEEDS_MACHINES,
@@ -196,7 +196,7 @@ def trim_pod(pod: JsonObject) -> JsonObject:
     trimmed = trim_to_model(PodSummary, pod)
     metadata = trimmed.get("metadata")
     if isinstance(metadata, dict) and isinstance(annotations := metadata.get("annotations"), dict):
-        keys = (*_USED_ANNOTATIONS, _SAFE_LOCAL_VOLUMES)
+        keys = (*_USED_ANNOTATIONS, names.ANNOTATION_SAFE_LOCAL_VOLUMES)
         metadata["annotations"] = {key: annotations[key] for key in keys if key in annotations}
     return trimmed
 
@@ -234,8 +234,6 @@ def _state_of(pod: PodManifest) -> PodState:
     since, message = None, ""
     if scheduled and (scheduled.status, scheduled.reason) == ("False", "Unschedulable") and not spec.node_name:
         since, message = scheduled.last_transition_time or pod.metadata.creation_timestamp, scheduled.message
-    safe_volumes = {name.strip() for name in pod.metadata.annotations.get(_SAFE_LOCAL_VOLUMES, "").split(",")}
-    volumes = [volume for volume in spec.volumes if volume.name not in safe_volumes]
     statuses = (*pod.status.container_statuses, *pod.status.init_container_statuses)
     end_times = filter(None, (entry.state.terminated.finished_at for entry in statuses))
     return PodState(
@@ -247,8 +245,8 @@ def _state_of(pod: PodManifest) -> PodState:
         nominated_node=pod.status.nominated_node_name,
         unschedulable_since=since,
         scheduler_message=abbreviate(message, _MAX_TEXT_LENGTH),
-        host_path=next((v.name for v in volumes if is_host_data(v)), ""),
-        empty_dir=next((v.name for v in volumes if is_pod_data(v, pod.metadata)), ""),
+        host_path=next((v.name for v in find_unmarked_volumes(pod) if is_host_data(v)), ""),
+        empty_dir=find_data_volume(pod),
         runs_to_completion=spec.restart_policy != "Always",
         ended_at=max(end_times, default=None) if pod.status.phase in _END_PHASES else None,
         pvc_names=tuple(pvc_names(pod.name, spec.volumes)),
@@ -294,6 +292,8 @@ def _template_digest(spec: SchedulingSpec) -> str:
     text = spec.model_dump_json(
         exclude={
             "node_name": True,
+            "containers": {"__all__": {"volume_mounts"}},
+            "init_containers": {"__all__": {"volume_mounts"}},
             "volumes": {"__all__": {"name", "nfs", "csi"}},
             "topology_spread_constraints": {"__all__": {"label_selector"}},
         }

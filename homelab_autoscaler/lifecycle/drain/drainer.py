@@ -24,6 +24,7 @@ from homelab_autoscaler.lifecycle.drain.policy import (
     forces_on_timeout,
     is_ignored_replacement,
     pods_to_wait_for,
+    protects_pod_data,
     shed_drain_timeout,
     skips_waits,
 )
@@ -176,13 +177,20 @@ class ShutdownDrainer:
             # Evict nothing from a schedulable Node. Replacement pods could be scheduled back onto it.
             reason = events.CORDON_DENIED if cordon_error else _PODS_NOT_EVICTED
             return self._wait(snapshot, reason, errors, is_lasting=is_denied or timed_out or bool(list_error))
-        progress = self._evictor.step(snapshot.node_name, awaited, started_at, replacements)
+        kept = replacements | self._find_protected_data(snapshot, awaited)
+        progress = self._evictor.step(snapshot.node_name, awaited, started_at, kept)
         # A denial usually lasts until a user acts, and so does an obstacle that has outlasted the timeout.
         is_lasting = progress.all_denied or (timed_out and bool(progress.blocking_pods))
         problems = [*errors, *progress.blocking_pods]
         if timed_out and snapshot.needs_drain and not problems:
             problems = [f"{pod.namespace}/{pod.name}: still terminating" for pod in awaited]
         return self._wait(snapshot, _PODS_NOT_EVICTED, problems, is_lasting=is_lasting)
+
+    def _find_protected_data(self, snapshot: SlotSnapshot, pods: list[Pod]) -> dict[str, str]:
+        """Return why each pod whose data keeps the machine on is not evicted, by UID."""
+        if not protects_pod_data(snapshot) or all(pod.deleting for pod in pods):
+            return {}
+        return self._evictor.find_pods_with_data(snapshot.node_name, snapshot.group)
 
     def _list_pods(self, snapshot: SlotSnapshot, *, resume: bool = False) -> tuple[list[Pod], str]:
         """Return the pods that the drain has to remove, and a message if not all of them can be listed."""

@@ -18,9 +18,11 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api import names
 from homelab_api.core import Pod
+from homelab_api.core.scheduling import PodManifest
 from homelab_api.meta import format_time
 from homelab_api.partial import UNKNOWN_NAME
 from homelab_autoscaler.runtime import ApiError, ConflictError, IncompleteListError, NotFoundError, TooManyRequestsError
+from homelab_autoscaler.slot.empty_dirs import why_eviction_loses_data
 from homelab_autoscaler.slot.ignored_pods import is_instance_manager
 
 if TYPE_CHECKING:
@@ -28,6 +30,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.core import CoreNode
+    from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.runtime import Client, Clock
 
 _SHORT_GRACE_SECONDS: Final = 3.0
@@ -109,6 +112,15 @@ def list_unfinished_pods(
         return error.items, error
 
 
+def find_pods_with_data(client: Client, node_name: str, group: Group | None) -> dict[str, str]:
+    """Return `why_eviction_loses_data` for the Node's pods that have such a reason, by UID. The read is uncached."""
+    try:
+        pods = client.list_bounded(PodManifest, unfinished_pods_selector(node_name)).items
+    except IncompleteListError as error:
+        pods = error.items
+    return {pod.uid: reason for pod in pods if (reason := why_eviction_loses_data(pod, group))}
+
+
 def has_pod_or_unknown(client: Client, node_name: str, matches: Callable[[Pod], bool]) -> bool:
     """Return whether an unfinished pod on the Node matches. True if the pods cannot be listed."""
     try:
@@ -154,6 +166,10 @@ class PodEvictor:
         """List the pods that still have to be removed, by default in a drain. See `list_unfinished_pods`."""
         pods, incomplete = list_unfinished_pods(self._client, node_name, resume=resume)
         return sorted(filter(must_go, pods), key=lambda pod: (pod.namespace, pod.name)), incomplete
+
+    def find_pods_with_data(self, node_name: str, group: Group | None) -> dict[str, str]:
+        """See the function `find_pods_with_data`."""
+        return find_pods_with_data(self._client, node_name, group)
 
     def step(
         self, node_name: str, remaining: Sequence[Pod], started_at: datetime, kept: Mapping[str, str]

@@ -94,6 +94,11 @@ def pods_to_wait_for(snapshot: SlotSnapshot, pods: Sequence[Pod]) -> list[Pod]:
     return [pod for pod in pods if not (timed_out and is_overdue(pod, snapshot.now))]
 
 
+def protects_pod_data(snapshot: SlotSnapshot) -> bool:
+    """Return whether pods with data in an `emptyDir` stay, because no person or power cut has ordered the drain."""
+    return snapshot.needs_drain and not (snapshot.is_kept_from_pods or snapshot.boot.is_owners)
+
+
 def is_ignored_replacement(snapshot: SlotSnapshot, pod: Pod) -> bool:
     """Return whether a pod that the pool ignores has arrived despite the cordon of an idle release.
 

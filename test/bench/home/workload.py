@@ -60,10 +60,17 @@ class App:
     machine: str = ""
     seconds: int = 0
 
+    @property
+    def has_local_data(self) -> bool:
+        """Whether its `emptyDir` holds data. That of any other application holds temporary files."""
+        return self.has_empty_dir and self.kind == "StatefulSet"
+
     def template(self, version: int = 0) -> JsonObject:
         """Return the pod template."""
         resources = {"requests": self.requests} | ({"limits": {GPU: "1"}} if GPU in self.requests else {})
         container = {"name": "c", "image": f"{self.name.rstrip('-0123456789')}:{version}", "resources": resources}
+        if self.has_empty_dir:
+            container["volumeMounts"] = [{"name": "tmp", "mountPath": "/data" if self.has_local_data else "/tmp"}]
         volumes = [{"name": "tmp", "emptyDir": {}}] if self.has_empty_dir else []
         volumes += [{"name": "data", "persistentVolumeClaim": {"claimName": self.claim}}] if self.claim else []
         metadata, spec = {"labels": {"app": self.name}}, {"containers": [container], "volumes": volumes, **self.spec}

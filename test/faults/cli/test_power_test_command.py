@@ -4,6 +4,7 @@ import json
 
 import pytest
 from virtual.drivers import redfish_slot_spec
+from virtual.pending_pods import create_pod_with_empty_dir
 from virtual.power_cycle import is_under_test, run_power_test
 from virtual.queries import is_off_and_idle, job_commands
 
@@ -146,6 +147,11 @@ def _add_blocking_pdb(cluster):
     cluster.create_pdb("web", {"app": "web"})
 
 
+def _add_pod_with_data(cluster):
+    create_pod_with_empty_dir(cluster.client, "db", "node-m")
+    cluster.run(5)
+
+
 def _start_test_on_other_slot(cluster):
     cluster.add_machine("n")
     patch_metadata(cluster, Node, "n", annotations={PowerTest.annotation: "{}"})
@@ -154,6 +160,7 @@ def _start_test_on_other_slot(cluster):
 BLOCKERS = {
     "reclaimed by its owner": create_reclaim,
     "lab/web cannot be evicted": _add_blocking_pdb,
+    "lab/db would be evicted, and it has data": _add_pod_with_data,
     "one at a time": _start_test_on_other_slot,
     "control plane role": lambda c: patch_metadata(
         c, CoreNode, "node-m", None, labels={names.CONTROL_PLANE_LABELS[0]: ""}

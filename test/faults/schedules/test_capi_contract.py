@@ -7,8 +7,10 @@ from capi.cluster import CapiCluster
 from capi.workload import WorkloadCapiCluster
 from harness.pool import PodDisruptionBudget
 from virtual.cluster import run_sync
+from virtual.pending_pods import create_pod_with_empty_dir
 
-from homelab_api.core import Pod, VolumeAttachment
+from homelab_api import names
+from homelab_api.core import CoreNode, Pod, VolumeAttachment
 from homelab_api.core.apps import Deployment
 from homelab_api.fivespot.v1beta1 import ANNOTATION_ABANDON, ScheduledMachine
 from homelab_autoscaler.doctor import pool as checks
@@ -107,6 +109,23 @@ def test_volume_or_budget_keeps_the_machine_beyond_all_timeouts(cluster, keep_no
     assert blocker in status(cluster).message
     assert doctor(cluster) == [("WARN", "DrainTimedOut")]
     cluster.client.delete(*((VolumeAttachment, "data") if blocker == "data" else (PodDisruptionBudget, "never", "lab")))
+    wait_until_removed(cluster)
+
+
+@pytest.mark.exhaustive
+def test_pod_with_data_in_an_empty_dir_keeps_the_machine(cluster):
+    cluster.start_machine()
+    create_pod_with_empty_dir(cluster.client, "grafana", "web")
+    cluster.run(5)
+    edit(cluster, enabled=False)
+    cluster.run(120)
+    assert (is_kept(cluster, cluster.kinds.machine), pods(cluster)) == (True, ["grafana"])
+    assert 'emptyDir volume "storage". Fix:' in status(cluster).message
+    edit(cluster, enabled=True)
+    cluster.run(30)
+    assert not cluster.get(CoreNode, "web", None).spec.unschedulable
+    cluster.annotate(cluster.get(Pod, "grafana"), {names.ANNOTATION_SAFE_TO_EVICT: "true"})
+    edit(cluster, enabled=False)
     wait_until_removed(cluster)
 
 

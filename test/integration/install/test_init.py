@@ -413,25 +413,26 @@ def test_autoscaling_follows_the_flag_or_else_the_installation(request, lab, rep
 
 @pytest.mark.exhaustive
 def test_pods_that_move_or_keep_a_node_on_are_shown_before_a_slot_exists(lab):
-    def add_pod(name, api_version, kind):
+    def add_pod(name, api_version, kind, annotations=None):
         owner = {"apiVersion": api_version, "kind": kind, "name": name, "uid": name, "controller": True}
-        metadata = {"name": f"{node}-{name}", "labels": {"pod-template-hash": "1"}, "ownerReferences": [owner]}
+        metadata = {"name": f"{node}-{name}", "annotations": annotations, "ownerReferences": [owner]}
         spec = {
             "nodeName": node,
-            "containers": [{"name": "c", "image": "app"}],
-            "volumes": [{"name": "tmp", "emptyDir": {}}],
+            "containers": [{"name": "c", "image": "app", "volumeMounts": [{"name": "data", "mountPath": "/data"}]}],
+            "volumes": [{"name": "data", "emptyDir": {}}],
         }
         lab.cluster.client.create_json(Pod, {"metadata": metadata, "spec": spec}, "default")
 
     node, _ = lab.machine("m"), lab.machine("stays")
-    add_pod("web", "example.org/v1", "ReplicaSet")  # The garbage collector cannot look these owners up.
+    # The garbage collector cannot look these owners up.
+    add_pod("web", "example.org/v1", "ReplicaSet", {"cluster-autoscaler.kubernetes.io/safe-to-evict": "true"})
     add_pod("db", "example.org/v1", "StatefulSet")
     add_pod("longhorn", "longhorn.io/v1beta2", "InstanceManager")
 
     output = lab.init(node, *plug_flags(lab.pool), "--autoscaling=wake-on-demand").stdout
 
-    assert f'Pod default/{node}-db has data in the emptyDir volume "tmp". Fix: if that data may be lost' in output
-    assert f'pod default/{node}-web moves to another node, and loses the data in its emptyDir volume "tmp"' in output
+    assert f'Pod default/{node}-db has data in the emptyDir volume "data". Fix: if that data may be lost' in output
+    assert f'pod default/{node}-web moves to another node, and loses the data in its emptyDir volume "data"' in output
     assert f"patch nodes.longhorn.io {node} " in output
     assert lab.names(Node) == lab.names(Group) == set()
 

@@ -29,3 +29,10 @@ def create_pending_pod(
     container = {"name": "c", "image": image, "resources": {"requests": {"cpu": cpu}}}
     body = {"metadata": {"name": name, **(metadata or {})}, "spec": {"containers": [container], **spec}}
     return client.create_json(Pod, body, namespace)
+
+
+def create_pod_with_empty_dir(client: Client, name: str, node: str, path: str = "/var/lib/grafana") -> None:
+    """Create a pod on a Node that mounts the `emptyDir` volume "storage"."""
+    container = {"name": "c", "image": "app", "volumeMounts": [{"name": "storage", "mountPath": path}]}
+    spec = {"nodeName": node, "containers": [container], "volumes": [{"name": "storage", "emptyDir": {}}]}
+    client.create_json(Pod, {"metadata": {"name": name}, "spec": spec}, "lab")

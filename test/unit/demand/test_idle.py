@@ -28,7 +28,8 @@ from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 
 NOW = datetime(2026, 3, 4, 9, tzinfo=UTC)
 SAFE = names.ANNOTATION_SAFE_TO_EVICT
-SCRATCH = [{"name": "scratch", "emptyDir": {}}]
+DATA = [{"name": "data", "emptyDir": {}}]
+SCRATCH = [{"name": "tmp", "emptyDir": {}}]
 DEVICE = [{"name": "dev", "hostPath": {"path": "/dev"}}]
 TOLERATE_ALL = [{"operator": "Exists"}]
 IN_DEPLOYMENT = {"labels": {"app": "web", "pod-template-hash": "1"}}
@@ -79,7 +80,9 @@ def released(name, minutes):
 def pod(name="web", on="m", owner="ReplicaSet", cpu="1", metadata=None, status=None, **spec):
     owners = [{"apiVersion": "apps/v1", "kind": owner, "name": "o", "uid": "o", "controller": True}] if owner else []
     metadata = {"ownerReferences": owners, "labels": {"app": "web"}, "creationTimestamp": ago(30), **(metadata or {})}
-    spec |= {"nodeName": on, "containers": [{"name": "c", "resources": {"requests": {"cpu": cpu}}}]}
+    mounts = [{"name": volume["name"], "mountPath": f"/{volume['name']}"} for volume in spec.get("volumes", ())]
+    container = {"name": "c", "resources": {"requests": {"cpu": cpu}}, "volumeMounts": mounts}
+    spec |= {"nodeName": on, "containers": [container]}
     return make(PodSummary, name, metadata, spec=spec, status=status or {"phase": "Running"})
 
 
@@ -179,9 +182,9 @@ RELEASED = {
     "finished pod": [pod(owner="Job", status={"phase": "Failed"})],
     "terminating pod": [pod(owner="", metadata={"deletionTimestamp": ago(0)})],
     "movable pods that fill the other node": [pod("a", cpu="2"), pod("b", cpu="2")],
-    "local data that is safe to evict": [annotated(SAFE, "true", volumes=SCRATCH)],
+    "local data that is safe to evict": [annotated(SAFE, "true", volumes=DATA)],
     "volume in memory": [pod(volumes=[{"name": "tmp", "emptyDir": {"medium": "Memory"}}])],
-    "emptyDir of a Deployment": [pod(metadata=IN_DEPLOYMENT, volumes=SCRATCH)],
+    "emptyDir at a scratch path": [pod(owner="StatefulSet", volumes=SCRATCH)],
     "no controller, but safe to evict": [annotated(SAFE, "true", owner="")],
     "Job that is safe to evict": [annotated(SAFE, "true", owner="Job", volumes=DEVICE)],
     "Job with a low priority": [pod(owner="Job", cpu="9", priority=-11)],
@@ -228,7 +231,7 @@ KEPT = {
     "safe to evict, but too large": ([annotated(SAFE, "true", owner="", cpu="9")], NO_ROOM),
     "safe to evict, but has a PDB": ([annotated(SAFE, "true"), pdb(0)], "PodDisruptionBudget"),
     "priority at the cutoff": ([pod(cpu="9", priority=-10)], NO_ROOM),
-    "low priority, but local data": ([pod(owner="StatefulSet", priority=-11, volumes=SCRATCH)], "emptyDir"),
+    "low priority, but local data": ([pod(owner="StatefulSet", priority=-11, volumes=DATA)], "emptyDir"),
     "low priority, but has a PDB": ([pod(priority=-11), pdb(0)], "PodDisruptionBudget"),
     "tolerates the cordon": ([annotated(SAFE, "true", tolerations=TOLERATE_ALL)], '"operator: Exists" without a key'),
     "Longhorn is not safe to evict": ([instance_manager(annotations={SAFE: "false"})], "safe-to-evict: false"),
@@ -253,8 +256,8 @@ KEPT = {
     "Job": ([pod(owner="Job")], "running Job"),
     "task of another controller": ([pod(owner="Workflow", restartPolicy="Never")], "runs to completion"),
     "not safe to evict": ([annotated(SAFE, "false")], "safe-to-evict: false"),
-    "emptyDir of a StatefulSet": ([pod(owner="StatefulSet", volumes=SCRATCH)], 'emptyDir volume "scratch"'),
-    "emptyDir of a bare ReplicaSet": ([pod(volumes=SCRATCH)], "emptyDir"),
+    "emptyDir of a StatefulSet": ([pod(owner="StatefulSet", volumes=DATA)], 'emptyDir volume "data"'),
+    "emptyDir of a Deployment": ([pod(metadata=IN_DEPLOYMENT, volumes=DATA)], "emptyDir"),
     "hostPath of a Deployment": ([pod(metadata=IN_DEPLOYMENT, volumes=SCRATCH + DEVICE)], 'hostPath volume "dev"'),
     "local volume": (local_volume(), NO_ROOM),
     "PDB of pods that may stay pending": ([pod("a", priority=-11), pod("b"), pdb(1)], 'PodDisruptionBudget "pdb"'),
@@ -323,7 +326,7 @@ KEPT = {
     "objects",
     [
         [pod(owner="Job")],
-        [pod(owner="Job", volumes=SCRATCH + DEVICE)],
+        [pod(owner="Job", volumes=DATA + DEVICE)],
         [annotated(SAFE, "false", owner="Job")],
         [pod(owner="Job"), pdb(0)],
         [pod(owner="", restartPolicy="Never")],
@@ -352,12 +355,12 @@ def test_machine_is_kept(objects, text):
     ("objects", "restarts"),
     [
         ([pod(owner="Job")], False),
-        ([annotated(SAFE, "false", owner="Job", volumes=SCRATCH)], False),
+        ([annotated(SAFE, "false", owner="Job", volumes=DATA)], False),
         ([pod(owner="Job"), woken_for(pod())], False),
         ([pod(owner="Job"), woken_for(pod(), ready_minutes=29)], True),
         ([pod(owner="Job", cpu="5")], True),
         ([pod("a", owner="Job", cpu="3"), pod("b", owner="Job", cpu="3")], True),
-        ([pod(owner="StatefulSet", volumes=SCRATCH)], True),
+        ([pod(owner="StatefulSet", volumes=DATA)], True),
     ],
 )
 def test_timer_restarts_only_for_a_pod_that_needed_this_machine(objects, restarts):

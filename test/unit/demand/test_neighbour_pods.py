@@ -89,10 +89,9 @@ def test_only_required_anti_affinity_keeps_movable_pods_off_a_single_other_node(
         ("csi-resizer", {"pinned": True}, "fits on no other node"),
         ("csi-attacher", {"replicas": 1}, "PodDisruptionBudget"),
         ("rook-ceph-mgr", {"hostPaths": ["rook-ceph-log=/srv/ceph/log", "rook-ceph-crash=/srv"]}, "rook-ceph-crash"),
-        ("postgres-replica", {"owner": "example.org/v1/Cluster"}, "scratch-data"),
-        ("postgres-replica", {"emptyDirs": ["scratch-data", "dump"]}, "dump"),
-        ("openebs-nats", {"emptyDirs": ["pid", "jetstream"]}, "jetstream"),
-        ("openebs-nats", {"labels": {}}, "pid"),
+        ("postgres-replica", {"emptyDirs": ["scratch-data=/data"]}, "scratch-data"),
+        ("postgres-replica", {"emptyDirs": ["scratch-data=/controller", "dump=/dump"]}, "dump"),
+        ("openebs-nats", {"emptyDirs": ["pid=/var/run/nats", "jetstream=/data"]}, "jetstream"),
     ],
 )
 def test_volume_without_data_overrides_no_other_rule(name, change, expected):

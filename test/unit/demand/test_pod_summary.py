@@ -64,11 +64,13 @@ def test_pod_that_is_being_shrunk_still_has_its_old_size():
         ({"hostPath": {"path": "/run/zigbee", "type": "CharDevice"}}, "", "data"),
         ({"hostPath": {"path": "/run/sdb", "type": "BlockDevice"}}, "", "data"),
         ({"emptyDir": {"medium": "Memory"}}, "", ""),
+        ({"emptyDir": {"medium": "HugePages-2Mi"}}, "", ""),
     ],
 )
 def test_local_data_is_detected(source, safe, expected):
     annotations = {f"{names.ANNOTATION_SAFE_TO_EVICT}-local-volumes": safe}
-    summary = received(pod_spec(volumes=[{"name": "data", **source}]), annotations=annotations)
+    containers = [{"name": "app", "volumeMounts": [{"name": "data", "mountPath": "/data"}]}]
+    summary = received(pod_spec(containers=containers, volumes=[{"name": "data", **source}]), annotations=annotations)
     assert (summary.state.host_path or summary.state.empty_dir) == expected
 
 

@@ -94,6 +94,19 @@ def _drain_condition(node_name: str, detail: str, deadline: datetime, now: datet
     return new_condition(MachineCondition.MACHINE_READY, False, reason, text)
 
 
+def _wait_for_pod_data(objects: CapiObjects) -> tuple[Condition, ...]:
+    """Return a condition if a pod has data in an `emptyDir`. Cluster API's drain would evict that pod."""
+    node, evictor = objects.node, objects.location.cluster.evictor
+    if node is None or node.status_unknown:
+        return ()
+    with_data = evictor.find_pods_with_data(node.name, None)
+    for pod in evictor.remaining_pods(node.name)[0] if with_data else ():
+        if pod.uid in with_data:
+            text = f"the Machine is not deleted while pod {pod.namespace}/{pod.name} runs: {with_data[pod.uid]}"
+            return (new_condition(MachineCondition.MACHINE_READY, False, MachineReason.MACHINE_NOT_READY, text),)
+    return ()
+
+
 def _is_forced(scheduled_machine: ScheduledMachine, removal: RemovalRequest) -> bool:
     """Return whether the machine is removed without a drain. The kill switch also applies during a deletion."""
     return removal.cause is RemovalCause.KILL_SWITCH or scheduled_machine.spec.kill_switch
@@ -196,17 +209,26 @@ class MachineDeleter:
             hint = ". The machine stays until its node can be drained. To remove it anyway, set spec.killSwitch to true"
             suffix = ("" if capi_machine.deleting else hint) + abandon_hint(scheduled_machine)
             return BackendResult(done=False, conditions=(problem.to_condition(MachineCondition.MACHINE_READY, suffix),))
-        pending = self._remove_gracefully(scheduled_machine, objects, capi_machine, now)
         conditions: tuple[Condition, ...] = ()
+        cordon_error = _cordon(scheduled_machine, objects, now)
+        if removal.cause is RemovalCause.WINDOW and not capi_machine.deleting:
+            conditions = _wait_for_pod_data(objects)
+        pending = (
+            "" if conditions else self._remove_gracefully(scheduled_machine, objects, capi_machine, cordon_error, now)
+        )
         if pending and (deleted_at := capi_machine.metadata.deletion_timestamp):
             conditions = (_drain_condition(objects.node_name, pending, deleted_at + removal.drain_timeout, now),)
         return BackendResult(done=False, requeue_at=now + POLL_INTERVAL, conditions=conditions)
 
     def _remove_gracefully(
-        self, scheduled_machine: ScheduledMachine, objects: CapiObjects, capi_machine: Unstructured, now: datetime
+        self,
+        scheduled_machine: ScheduledMachine,
+        objects: CapiObjects,
+        capi_machine: Unstructured,
+        cordon_error: str,
+        now: datetime,
     ) -> str:
         """Delete the Machine and follow its drain. Return what the drain waits for, or "" if none is running."""
-        cordon_error = _cordon(scheduled_machine, objects, now)
         if describe_pause(objects.cluster, capi_machine):
             return ""
         if not capi_machine.deleting:
