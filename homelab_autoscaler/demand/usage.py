@@ -19,11 +19,11 @@ from homelab_autoscaler.demand.backoff import template_key, templates_of
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.moves import Destinations
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
-from homelab_autoscaler.demand.pod_fit.selectors import label_term, matches
 from homelab_autoscaler.phase import is_being_scaled_down, unusable_reason
 from homelab_autoscaler.slot.empty_dirs import describe_data
 from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
 from homelab_autoscaler.slot.power_cut import find_power_cut
+from homelab_autoscaler.slot.selectors import label_term, matches
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 from homelab_autoscaler.slot.tolerations import describe_drain_toleration
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
@@ -34,10 +34,10 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.demand.cluster import ClusterView
     from homelab_autoscaler.demand.pod_fit.moves import UnplacedPod
-    from homelab_autoscaler.demand.pod_fit.selectors import Term
     from homelab_autoscaler.demand.trigger import Trigger
     from homelab_autoscaler.runtime import ClockJump
     from homelab_autoscaler.slot.moved_pods import MovedPods
+    from homelab_autoscaler.slot.selectors import Term
 
 _MIN_STAY: Final = timedelta(hours=1)
 """Pods are not moved to a machine whose claim expires sooner than this."""

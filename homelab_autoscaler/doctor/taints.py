@@ -10,10 +10,10 @@ from homelab_api import names
 from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary
-from homelab_autoscaler.demand.pod_fit.selectors import Requirement, matches
 from homelab_autoscaler.demand.rollout.detect import excluding_taints
 from homelab_autoscaler.doctor.finding import DoctorCheck
 from homelab_autoscaler.doctor.neighbours import CronJob, UntypedDeployment, texts_at, values_at
+from homelab_autoscaler.slot.selectors import Requirement, matches
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

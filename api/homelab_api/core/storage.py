@@ -149,6 +149,7 @@ class PersistentVolumeSpec(NetworkVolume):
     capacity: dict[str, str] = Field(default_factory=dict)
     iscsi: IscsiSource | None = None
     host_path: dict[str, str] | None = None
+    local: dict[str, str] | None = None
     claim_ref: ClaimReference | None = None
     node_affinity: VolumeNodeAffinity = Field(default_factory=VolumeNodeAffinity)
 

@@ -149,9 +149,9 @@ class GroupSpec(Spec):
     node_objects: NodeObjects = NodeObjects.AUTO
     """Whether the Node object is kept or deleted when its machine is powered off.
 
-    `Auto` keeps a Node that has a finalizer, a pinned PersistentVolume or a node-local storage driver, or if that
-    cannot be checked. It also keeps the Node of a machine that suspends. Use `Keep` if scripts suspend the machines.
-    With `Delete`, a storage system may delete volumes.
+    `Auto` keeps a Node that has a finalizer, a pinned PersistentVolume, a node-local storage driver or a Rook OSD, or
+    if that cannot be checked. It also keeps the Node of a machine that suspends. Use `Keep` if scripts suspend the
+    machines. With `Delete`, a storage system may delete volumes.
     """
 
 

@@ -785,13 +785,13 @@ spec:
                 description: 'Whether the Node object is kept or deleted when its machine is powered off.
 
 
-                  `Auto` keeps a Node that has a finalizer, a pinned PersistentVolume or a node-local storage driver,
-                  or if that
+                  `Auto` keeps a Node that has a finalizer, a pinned PersistentVolume, a node-local storage driver
+                  or a Rook OSD, or
 
-                  cannot be checked. It also keeps the Node of a machine that suspends. Use `Keep` if scripts suspend
-                  the machines.
+                  if that cannot be checked. It also keeps the Node of a machine that suspends. Use `Keep` if scripts
+                  suspend the
 
-                  With `Delete`, a storage system may delete volumes.'
+                  machines. With `Delete`, a storage system may delete volumes.'
                 type: string
                 enum:
                 - Auto

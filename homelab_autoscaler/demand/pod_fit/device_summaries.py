@@ -6,7 +6,7 @@ from homelab_api.core.devices import DeviceClass, ResourceClaim, ResourceClaimTe
 from homelab_api.partial import from_stored_json
 from homelab_autoscaler.demand.pod_fit.driver_names import Drivers, common_drivers, selected_drivers
 from homelab_autoscaler.demand.pod_fit.pods import Summary, used_metadata
-from homelab_autoscaler.demand.pod_fit.selectors import EVERY_NODE, Term, node_terms
+from homelab_autoscaler.slot.selectors import EVERY_NODE, Term, node_terms
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

@@ -11,10 +11,10 @@ from homelab_api.meta import abbreviate, join_first
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.demand.pod_fit.driver_names import any_drivers, common_drivers
 from homelab_autoscaler.demand.pod_fit.needs import Needs
-from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
-from homelab_autoscaler.demand.pod_fit.selectors import EVERY_NODE, NodeRule, Requirement, Term, matches
+from homelab_autoscaler.demand.pod_fit.rejection import NodeRule, Rejection, RejectionCause
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.slot.remembered_node import UNSEEN_DRIVER, RememberedNode
+from homelab_autoscaler.slot.selectors import EVERY_NODE, Requirement, Term, matches
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Sequence

@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING
 
 from homelab_autoscaler.demand.pod_fit.needs import UsedPorts
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
-from homelab_autoscaler.demand.pod_fit.selectors import NODE_NAME, matches
+from homelab_autoscaler.slot.selectors import NODE_NAME, matches
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from homelab_api.core import Taint
     from homelab_autoscaler.demand.pod_fit.needs import HostPort, Needs
-    from homelab_autoscaler.demand.pod_fit.selectors import NodeRule
+    from homelab_autoscaler.demand.pod_fit.rejection import NodeRule
     from homelab_autoscaler.slot.tolerations import TaintToleration
 
 

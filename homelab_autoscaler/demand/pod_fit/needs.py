@@ -6,10 +6,9 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.quantity import parse_quantity
-from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
-from homelab_autoscaler.demand.pod_fit.selectors import (
+from homelab_autoscaler.demand.pod_fit.rejection import NodeRule, Rejection, RejectionCause
+from homelab_autoscaler.slot.selectors import (
     NAMESPACE,
-    NodeRule,
     Requirement,
     Term,
     equal_labels,

@@ -1,7 +1,10 @@
 """The reasons why a pod is not placed on a machine."""
 
 from enum import Enum, auto
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.slot.selectors import Term
 
 
 class RejectionCause(Enum):
@@ -54,3 +57,10 @@ class Rejection(NamedTuple):
     def is_blocker(self) -> bool:
         """Whether something outranks all wakes of the machine. The event of a pending pod always names that."""
         return self.cause in {RejectionCause.FROZEN, RejectionCause.BLOCKED, RejectionCause.SCHEDULE}
+
+
+class NodeRule(NamedTuple):
+    """Restricts a pod to the nodes that match any of the terms. `rejection` applies to every other node."""
+
+    rejection: Rejection
+    terms: tuple[Term, ...]

@@ -9,11 +9,11 @@ from homelab_api.quantity import valid_quantities
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.demand.pod_fit.fit import Room, why_unfit
 from homelab_autoscaler.demand.pod_fit.needs import to_amount
-from homelab_autoscaler.demand.pod_fit.selectors import NODE_NAME
 from homelab_autoscaler.phase import has_lasting_cordon, labels_in_service, observed_power
 from homelab_autoscaler.slot.configured_metadata import configured_metadata
 from homelab_autoscaler.slot.expected_metadata import DEFAULT_LABELS, DEFAULT_PODS, permanent_taints
 from homelab_autoscaler.slot.remembered_node import LABEL, RESOURCE, RememberedNode
+from homelab_autoscaler.slot.selectors import NODE_NAME
 from homelab_autoscaler.slot.tolerations import CORDON, DRAIN_TAINTS
 
 if TYPE_CHECKING:

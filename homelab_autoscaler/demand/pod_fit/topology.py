@@ -13,7 +13,7 @@ from homelab_api.meta import abbreviate
 from homelab_autoscaler.demand.pod_fit.fit import why_excluded
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
-from homelab_autoscaler.demand.pod_fit.selectors import NAMESPACE, matches
+from homelab_autoscaler.slot.selectors import NAMESPACE, matches
 from homelab_autoscaler.slot.tolerations import TaintToleration
 
 if TYPE_CHECKING:
@@ -24,7 +24,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.demand.pod_fit.fit import Room
     from homelab_autoscaler.demand.pod_fit.needs import Needs, Spread
     from homelab_autoscaler.demand.pod_fit.pods import PodSummary
-    from homelab_autoscaler.demand.pod_fit.selectors import NodeRule, Term
+    from homelab_autoscaler.demand.pod_fit.rejection import NodeRule
+    from homelab_autoscaler.slot.selectors import Term
 
 type PodSet = AbstractSet[int]
 _ALL_TAINTS: Final = (TaintToleration(""),)

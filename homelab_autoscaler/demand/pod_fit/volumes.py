@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.meta import abbreviate
 from homelab_api.quantity import parse_quantity, valid_quantities
 from homelab_autoscaler.demand.pod_fit.needs import Needs
-from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
-from homelab_autoscaler.demand.pod_fit.selectors import EVERY_NODE, NODE_NAME, NodeRule, Requirement, Term, node_terms
+from homelab_autoscaler.demand.pod_fit.rejection import NodeRule, Rejection, RejectionCause
 from homelab_autoscaler.demand.pod_fit.shares import servers_in, servers_of_volume
+from homelab_autoscaler.slot.selectors import EVERY_NODE, NODE_NAME, Requirement, Term, node_terms
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterable, Mapping

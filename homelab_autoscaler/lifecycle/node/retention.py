@@ -9,11 +9,12 @@ answer nor the current one requires it. See docs/guides/storage.md.
 import threading
 from datetime import timedelta
 from fnmatch import fnmatchcase
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from homelab_api.conditions import new_condition, sanitize_message
 from homelab_api.control_plane import is_control_plane
 from homelab_api.core import CSINode, PersistentVolume
+from homelab_api.core.scheduling import PodManifest
 from homelab_api.v2alpha1 import NodeObjects, PowerState, SlotCondition
 from homelab_autoscaler.phase import is_being_scaled_down
 from homelab_autoscaler.phase.usable import drain_taint_time
@@ -22,11 +23,12 @@ from homelab_autoscaler.runtime.client.objects import get_or_none
 from homelab_autoscaler.runtime.errors import UnreadableError
 from homelab_autoscaler.slot.power_off_command import Outcome
 from homelab_autoscaler.slot.remembered_node import LocalStorage, RememberedNode, StorageReason, is_restricted_label
+from homelab_autoscaler.slot.selectors import NODE_NAME, equal_labels, matches, node_terms
 
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode
     from homelab_api.core.storage import NodeSelectorTerm
-    from homelab_api.meta import Condition
+    from homelab_api.meta import Condition, KubeObject
     from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Client, Clock
@@ -44,12 +46,14 @@ _LOCAL_DRIVERS: Final = (
     "*hostpath*",
 )
 """CSI drivers that store data on their nodes. Other such drivers are recognized by their topology keys."""
+_CEPH_DAEMONS: Final = "app in (rook-ceph-osd,rook-ceph-mon)"
+"""Selects the pods with which Rook stores data on a node. They need neither a volume nor a driver of their own."""
 _SHARED_LABEL_NAMES: Final = frozenset({"zone", "region", "os", "arch"})
 """The last part of label keys that many nodes share. Any other key may single out one node."""
 _DRIVER_STARTUP_TIME: Final = timedelta(minutes=10)
 """For this long after a boot, a missing CSI driver may just not have registered yet."""
-_VOLUME_LIST_MAX_AGE: Final = 60.0
-"""Seconds for which all slots share one list of PersistentVolumes. A deletion always uses a new list."""
+_LIST_MAX_AGE: Final = 60.0
+"""Seconds for which all slots share one list of a kind. A deletion always uses a new list."""
 _KEPT: Final = "the Node object is kept while the machine is off, because "
 _DRIVERS_UNKNOWN: Final = "its CSI drivers are unknown until the machine has booted"
 _MAX_DETAIL_LENGTH: Final = 400
@@ -65,8 +69,7 @@ class NodeRetention:
         self._client = client
         self._clock = clock
         self._lock = threading.Lock()
-        self._volumes: list[PersistentVolume] = []
-        self._volumes_listed_at = float("-inf")
+        self._lists: dict[type[KubeObject], tuple[float, list[Any]]] = {}
 
     def may_delete(self, snapshot: SlotSnapshot, node: CoreNode) -> bool:
         """Return whether the Node may be deleted, given that its machine is off. Call this before every deletion."""
@@ -86,63 +89,73 @@ class NodeRetention:
         finding, node = stored_finding(snapshot), snapshot.node
         if node is not None and not snapshot.is_foreign_node and not snapshot.shutdown_progress.in_progress:
             if snapshot.power is PowerState.ON:
-                is_final = finding is not None and snapshot.live_claim is None  # A shutdown keeps this answer.
-                current = self._inspect(snapshot.slot, node, 0 if is_final else _VOLUME_LIST_MAX_AGE)
+                # A shutdown keeps this answer.
+                is_final = snapshot.live_claim is None and bool(finding or snapshot.owning_claim)
+                current = self._inspect(snapshot.slot, node, 0 if is_final else _LIST_MAX_AGE)
                 finding = current if _replaces(current, finding, snapshot) else finding
             elif finding is None and _policy(snapshot) is NodeObjects.AUTO and _configured_reason(snapshot) is None:
-                finding = self._inspect(snapshot.slot, node, _VOLUME_LIST_MAX_AGE)
+                finding = self._inspect(snapshot.slot, node, _LIST_MAX_AGE)
         return finding
 
     def _inspect(self, slot: Node, node: CoreNode, max_list_age: float) -> LocalStorage | None:
-        """Return the current finding. The driver comes first, because it is the only sign that a shutdown removes."""
+        """Return the current finding. Drivers and daemons come first, because a shutdown can remove those signs."""
+        checks = (
+            (StorageReason.DRIVER, self._describe_driver, "its CSINode cannot be read"),
+            (StorageReason.DRIVER, self._describe_ceph_daemon, "pods cannot be listed"),
+            (StorageReason.FINALIZER, _describe_finalizer, ""),
+            (StorageReason.VOLUME, self._describe_pinned_volume, "PersistentVolumes cannot be listed"),
+        )
         errors = []
-        reason, detail = StorageReason.UNKNOWN, ""
-        try:
-            if driver := self._find_local_driver(node):
-                reason, detail = StorageReason.DRIVER, f"the node uses the node-local storage driver {driver}"
-        except ApiError as error:
-            errors.append(f"its CSINode cannot be read: {error.message}")
-        if not detail and node.metadata.finalizers:
-            reason, detail = StorageReason.FINALIZER, f"the node has the finalizer {node.metadata.finalizers[0]}"
-        try:
-            if not detail and (volume := self._find_pinned_volume(node, max_list_age)):
-                reason, detail = StorageReason.VOLUME, f"PersistentVolume {volume} is pinned to the node"
-        except ApiError as error:
-            errors.append(f"PersistentVolumes cannot be listed: {error.message}")
+        for reason, describe, failure in checks:
+            try:
+                if detail := describe(node, max_list_age):
+                    return LocalStorage(reason, sanitize_message(detail, _MAX_DETAIL_LENGTH))
+            except ApiError as error:
+                errors.append(f"{failure}: {error.message}")
         if _is_down_since_before_slot(node, slot):
             errors.append(_DRIVERS_UNKNOWN)
-        if not detail and errors:
-            detail = f"the node may have local storage, and {errors[0]}"
-        return LocalStorage(reason, sanitize_message(detail, _MAX_DETAIL_LENGTH)) if detail else None
+        if not errors:
+            return None
+        detail = f"the node may have local storage, and {errors[0]}"
+        return LocalStorage(StorageReason.UNKNOWN, sanitize_message(detail, _MAX_DETAIL_LENGTH))
 
-    def _find_local_driver(self, node: CoreNode) -> str | None:
+    def _describe_driver(self, node: CoreNode, _max_list_age: float) -> str:
         csi_node = get_or_none(self._client, CSINode, node.name)
         if csi_node is None:
-            return None
+            return ""
         if csi_node.unreadable_reason:
             raise UnreadableError(csi_node.unreadable_reason)
         local_drivers = (
             driver.name
             for driver in csi_node.spec.drivers or []
-            if any(fnmatchcase(driver.name, pattern) for pattern in _LOCAL_DRIVERS)
-            or any(map(_may_identify_node, driver.topology_keys or []))
+            if _is_local_driver(driver.name) or any(map(_may_identify_node, driver.topology_keys or []))
         )
-        return min(local_drivers, default=None)
+        name = min(local_drivers, default="")
+        return name and f"the node uses the node-local storage driver {name}"
 
-    def _find_pinned_volume(self, node: CoreNode, max_list_age: float) -> str | None:
+    def _describe_ceph_daemon(self, node: CoreNode, max_list_age: float) -> str:
+        pods = self._list(PodManifest, max_list_age, _CEPH_DAEMONS)
+        app = min((pod.metadata.labels.get("app", "") for pod in pods if _belongs_to(pod, node)), default="")
+        return app and f"Rook stores data on the node with a pod of {app}"
+
+    def _describe_pinned_volume(self, node: CoreNode, max_list_age: float) -> str:
+        volumes = self._list(PersistentVolume, max_list_age)
+        name = min((volume.name for volume in volumes if _is_pinned(volume, node)), default="")
+        unreadable = next((volume for volume in volumes if volume.unreadable_reason), None)
+        if not name and unreadable is not None:
+            raise UnreadableError(f"{unreadable.name}, {unreadable.unreadable_reason}")
+        return name and f"PersistentVolume {name} is pinned to the node"
+
+    def _list[T: KubeObject](self, kind: type[T], max_age: float, label_selector: str | None = None) -> list[T]:
         with self._lock:
             now = self._clock.monotonic()
-            if now - self._volumes_listed_at >= max_list_age:
-                listed = self._client.list(PersistentVolume).items
-                self._volumes = [volume for volume in listed if volume.node_terms or volume.unreadable_reason]
-                self._volumes_listed_at = now
-            volumes = self._volumes
-        pinned = (volume.name for volume in volumes if any(_pins(term, node) for term in volume.node_terms))
-        name = min(pinned, default=None)
-        unreadable = next((volume for volume in volumes if volume.unreadable_reason), None)
-        if name is None and unreadable is not None:
-            raise UnreadableError(f"{unreadable.name}, {unreadable.unreadable_reason}")
-        return name
+            if kind not in self._lists or now - self._lists[kind][0] >= max_age:
+                self._lists[kind] = now, list(self._client.list(kind, label_selector=label_selector).items)
+            return self._lists[kind][1]
+
+
+def _describe_finalizer(node: CoreNode, _max_list_age: float) -> str:
+    return f"the node has the finalizer {node.metadata.finalizers[0]}" if node.metadata.finalizers else ""
 
 
 def _may_be_suspended(snapshot: SlotSnapshot) -> bool:
@@ -170,6 +183,30 @@ def _is_down_since_before_slot(node: CoreNode, slot: Node) -> bool:
 
 def _may_identify_node(label_key: str) -> bool:
     return label_key.rpartition("/")[2] not in _SHARED_LABEL_NAMES
+
+
+def _is_local_driver(name: str) -> bool:
+    return any(fnmatchcase(name, pattern) for pattern in _LOCAL_DRIVERS)
+
+
+def _labels_of(node: CoreNode) -> dict[str, str]:
+    return {**node.metadata.labels, NODE_NAME: node.name}
+
+
+def _belongs_to(pod: PodManifest, node: CoreNode) -> bool:
+    """Return whether the pod runs on the Node, or waits for it because its node selector allows no other."""
+    selector = pod.spec.node_selector
+    is_waiting = any(map(_may_identify_node, selector)) and matches(equal_labels(selector), node.metadata.labels)
+    return pod.spec.node_name == node.name if pod.spec.node_name else is_waiting
+
+
+def _is_pinned(volume: PersistentVolume, node: CoreNode) -> bool:
+    """Return whether the volume may be on the Node's disks. A local volume may be on any node that it selects."""
+    spec = volume.spec
+    is_local = spec.local is not None or spec.host_path is not None or (spec.csi and _is_local_driver(spec.csi.driver))
+    if is_local and any(matches(term, _labels_of(node)) for term in node_terms(volume.node_terms)):
+        return True
+    return any(_pins(term, node) for term in volume.node_terms)
 
 
 def _pins(term: NodeSelectorTerm, node: CoreNode) -> bool:

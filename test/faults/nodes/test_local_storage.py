@@ -2,6 +2,7 @@
 
 import pytest
 from virtual.denials import RBAC_DENIAL, RequestDenier, RequestPattern
+from virtual.pending_pods import NEVER_SCHEDULED, create_pending_pod
 
 from homelab_api.core import CoreNode, CSINode, PersistentVolume
 from homelab_api.v2alpha1 import Node
@@ -9,16 +10,24 @@ from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
 
+LOCAL, NETWORK = {"local": {"path": "/data"}}, {"csi": {"driver": "nfs.csi.k8s.io", "volumeHandle": "data"}}
+
 
 def add_finalizer(cluster):
     cluster.client.patch(CoreNode, "node-m", None, MergePatch({"metadata": {"finalizers": ["topolvm.io/node"]}}))
 
 
-def add_volume(cluster, key="kubernetes.io/hostname", value="node-m", kind="matchExpressions"):
+def add_volume(
+    cluster, key="kubernetes.io/hostname", value="node-m", kind="matchExpressions", operator="In", source=LOCAL
+):
     cluster.client.patch(CoreNode, "node-m", None, MergePatch({"metadata": {"labels": {"zone": "a", "disk": "7"}}}))
-    term = {kind: [{"key": key, "operator": "In", "values": [value]}]}
-    spec = {"local": {"path": "/data"}, "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}
+    term = {kind: [{"key": key, "operator": operator, "values": [value] if value else []}]}
+    spec = source | {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}
     cluster.client.create_json(PersistentVolume, {"metadata": {"name": "data"}, "spec": spec}, None)
+
+
+def add_osd(cluster, **spec):
+    create_pending_pod(cluster.client, "osd", metadata={"labels": {"app": "rook-ceph-osd"}}, cpu="0", **spec)
 
 
 def add_driver(cluster, name="driver.longhorn.io", topology_keys=None):
@@ -64,7 +73,16 @@ STORAGE = {
     "volume by field": (lambda c: add_volume(c, "metadata.name", kind="matchFields"), (True, "PinnedVolume")),
     "volume by own label": (lambda c: add_volume(c, "disk", "7"), (True, "PinnedVolume")),
     "volume of another node": (lambda c: add_volume(c, value="node-other"), DELETED),
-    "volume of a zone": (lambda c: add_volume(c, "zone", "a"), DELETED),
+    "local volume of a zone": (lambda c: add_volume(c, "zone", "a"), (True, "PinnedVolume")),
+    "local volume of any disk": (lambda c: add_volume(c, "disk", "", operator="Exists"), (True, "PinnedVolume")),
+    "local volume of another zone": (lambda c: add_volume(c, "zone", "a", operator="NotIn"), DELETED),
+    "network volume of a zone": (lambda c: add_volume(c, "zone", "a", source=NETWORK), DELETED),
+    "OSD that the drain evicts": (lambda c: add_osd(c, nodeName="node-m"), (True, "StorageDriver")),
+    "OSD that waits for the node": (
+        lambda c: add_osd(c, nodeSelector={"kubernetes.io/hostname": "node-m"}, affinity=NEVER_SCHEDULED),
+        (True, "StorageDriver"),
+    ),
+    "OSD of another node": (lambda c: add_osd(c, nodeSelector={"kubernetes.io/hostname": "other"}), DELETED),
     "known driver": (add_driver, (True, "StorageDriver")),
     "driver with node topology": (lambda c: add_driver(c, "lvm.test", ["lvm.test/node"]), (True, "StorageDriver")),
     "network driver": (lambda c: add_driver(c, "nfs.csi.k8s.io", ["topology.kubernetes.io/zone"]), DELETED),

@@ -11,7 +11,6 @@ if TYPE_CHECKING:
 
     from homelab_api.core.scheduling import LabelSelector
     from homelab_api.core.storage import NodeSelectorRequirement, NodeSelectorTerm
-    from homelab_autoscaler.demand.pod_fit.rejection import Rejection
 
 NODE_NAME: Final = "field:metadata.name"
 """The key under which a node's name is stored with its labels, for `matchFields`. It is not a valid label key."""
@@ -48,13 +47,6 @@ class Requirement(NamedTuple):
 type Term = tuple[Requirement, ...]
 """Requirements that must all be met."""
 EVERY_NODE: Final[tuple[Term, ...]] = ((),)
-
-
-class NodeRule(NamedTuple):
-    """Restricts a pod to the nodes that match any of the terms. `rejection` applies to every other node."""
-
-    rejection: Rejection
-    terms: tuple[Term, ...]
 
 
 def matches(term: Term, labels: Mapping[str, str]) -> bool:
