@@ -13,7 +13,7 @@ from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.lifecycle.powered_off import is_suspended
 from homelab_autoscaler.slot.boot_record import Boot, has_orphaned_shutdown
 from homelab_autoscaler.slot.ignored_pods import is_ignored
-from homelab_autoscaler.slot.machine_addresses import hosts_of
+from homelab_autoscaler.slot.machine_addresses import hosts_of, hosts_of_node, without_domain
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -85,21 +85,24 @@ class MachineNeeds:
     ) -> None:
         self._view, self._trigger, self._awaits_boot, self._may_fit = view, trigger, awaits_boot, may_fit
         self._by_host: dict[str, list[Node]] = defaultdict(list)
+        self._by_node_host: dict[str, list[Node]] = defaultdict(list)
         self._by_name: dict[str, list[Node]] = defaultdict(list)
         for slot in view.all(Node):
             for host in hosts_of(slot):
                 self._by_host[host].append(slot)
+            for host in hosts_of_node(node) if (node := view.node_of(slot)) else ():
+                self._by_node_host[without_domain(host)].append(slot)
             for name in (slot.name, key_of(slot)):
                 self._by_name[name].append(slot)
 
     def of_pod(self, pod: PodSummary) -> list[MachineNeed]:
         """Return the machines that the pod names or mounts, whatever state the pod is in."""
-        servers = sorted(self._view.storage.servers_of(pod)) if self._by_host else ()
-        mounted = {key_of(slot): slot for server in servers for slot in self._by_host.get(server, ())}
+        servers = sorted(self._view.storage.servers_of(pod))
+        mounted = {key_of(slot): slot for server in servers for slot in self._find_servers(pod, server)}
         named = {key_of(slot): slot for name in named_slots(pod) if (slot := self._find_slot(pod, name))}
-        slots = (named | mounted).items()
         return [
-            MachineNeed(pod, slot, key in mounted, key in named, self._why_no_wake(pod, slot)) for key, slot in slots
+            MachineNeed(pod, slot, key in mounted, key in named, self._why_no_wake(pod, slot, is_named=key in named))
+            for key, slot in (named | mounted).items()
         ]
 
     def describe_unknown(self, pod: PodSummary) -> str:
@@ -180,11 +183,17 @@ class MachineNeeds:
             found[key_of(need.slot)].append(need)
         return found
 
+    def _find_servers(self, pod: PodSummary, host: str) -> list[Node]:
+        """Return the machines at this address, except the pod's own node. A mount there ends with the node."""
+        nodes = self._by_node_host.get(without_domain(host), ())
+        others = (slot for slot in nodes if slot.spec.kubernetes_node_name != pod.state.node_name)
+        return [*self._by_host.get(host, ()), *others]
+
     def _find_slot(self, pod: PodSummary, name: str) -> Node | None:
         slots = self._by_name.get(f"{pod.namespace}/{name}") or self._by_name.get(name, [])
         return slots[0] if len(slots) == 1 else None
 
-    def _why_no_wake(self, pod: PodSummary, slot: Node) -> str:
+    def _why_no_wake(self, pod: PodSummary, slot: Node, *, is_named: bool) -> str:  # noqa: PLR0911 - one for each reason
         group, needed_node = self._view.group_of(slot), slot.spec.kubernetes_node_name
         if restriction := self._trigger.why_restricted(pod):
             return restriction
@@ -192,6 +201,8 @@ class MachineNeeds:
             return f"pool {slot.group} has no spec.wakeOnDemand"
         if needed_node and not is_workload(pod):  # The pods of a DaemonSet would keep each other's nodes on.
             return "a DaemonSet pod or static pod cannot request a node"
+        if needed_node and not is_named:  # The address of a node is unknown once its Node is deleted.
+            return f"a volume wakes no node. Name the machine in the pod's annotation {names.ANNOTATION_NEEDS_MACHINES}"
         if pod.state.node_name and self.is_presumed_off(pod.state.node_name):
             return f"its node {pod.state.node_name} has no heartbeat"
         if pod.deleting and needed_node and needed_node == pod.state.node_name:

@@ -88,10 +88,9 @@ def _power_off_blockers(client: Client, slot: Node) -> Iterator[str]:
     for name in dependents:
         if slots[name].status.power_state is PowerState.ON:
             yield f"{name} depends on it and is on. Run `homelab-autoscaler off {name}` first"
-    if slot.spec.probe:
-        with suppress(ForbiddenError):  # The operator checks the mounts in any case.
-            for pod in MachineNeeds(read_cluster_view(client, slot.namespace), Trigger()).mounts(slot):
-                yield f"pod {pod.key} mounts its share. Stop the pod, or wait until it ends"
+    with suppress(ForbiddenError):  # The operator checks the mounts in any case.
+        for pod in MachineNeeds(read_cluster_view(client, slot.namespace), Trigger()).mounts(slot):
+            yield f"pod {pod.key} mounts its share. Stop the pod, or wait until it ends"
 
 
 def _slots_under_test(client: Client, slot: Node) -> list[str]:

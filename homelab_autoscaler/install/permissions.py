@@ -187,7 +187,7 @@ MANAGER_PERMISSIONS: Final = (
         "",
         "pods",
         ("delete", "list", "watch"),
-        "drain timeout; leftover pods of finished Jobs; state of the agents; wake on demand",
+        "drain timeout; leftover pods of finished Jobs; state of the agents; mounts; Rook; wake on demand",
     ),
     Permission(
         PermissionScope.CLUSTER,
@@ -215,7 +215,7 @@ MANAGER_PERMISSIONS: Final = (
         "",
         "persistentvolumes",
         ("list", "watch"),
-        "keep a Node that a volume is pinned to; wake on demand",
+        "keep a Node that a volume is pinned to; mounts; wake on demand",
     ),
     Permission(
         PermissionScope.CLUSTER, "storage.k8s.io", "csinodes", ("get",), "keep a Node with a node-local storage driver"
@@ -225,7 +225,7 @@ MANAGER_PERMISSIONS: Final = (
         "",
         "persistentvolumeclaims",
         ("get", "list", "watch"),
-        "find volumes of pods that stay on the node; wake on demand",
+        "find volumes of pods that stay on the node; mounts; wake on demand",
     ),
     Permission(PermissionScope.CLUSTER, "storage.k8s.io", "storageclasses", ("list", "watch"), "wake on demand"),
     Permission(PermissionScope.CLUSTER, "apps", "daemonsets", ("list", "watch"), "wake on demand"),

@@ -1,4 +1,4 @@
-"""The names and addresses of a standalone machine."""
+"""The names and addresses of machines."""
 
 import socket
 from ipaddress import IPv4Address, IPv6Address, ip_address
@@ -23,6 +23,11 @@ def parse_ip(host: str) -> IPv4Address | IPv6Address | None:
 def canonical_host(host: str) -> str:
     """Return a host name or IP address in a form that can be compared."""
     return str(parse_ip(host) or host.lower().rstrip("."))
+
+
+def without_domain(host: str) -> str:
+    """Return the first label of a host name. An IP address stays as it is."""
+    return host if parse_ip(host) else host.partition(".")[0]
 
 
 def hosts_of(slot: Node) -> set[str]:

@@ -1,4 +1,4 @@
-"""Provides the mounts of a standalone machine's shares to the shutdown guards."""
+"""Provides the mounts of a machine's shares to the shutdown guards."""
 
 from typing import TYPE_CHECKING
 
@@ -13,6 +13,7 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.controllers.demand.workloads import Workloads
     from homelab_autoscaler.demand.cluster import ClusterView
+    from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 
 
 class WatchedMounts(Mounts):
@@ -24,11 +25,16 @@ class WatchedMounts(Mounts):
 
     def pods(self, slot: Node, /, *, uncached: bool) -> Sequence[str] | None:
         """Read the pods from the cache or from the API server."""
-        view = self._workloads.uncached_view() if uncached else self._workloads.view()
-        return None if view is None else [pod.key for pod in MachineNeeds(view, Trigger()).mounts(slot)]
+        pods = self._find_pods(slot, uncached=uncached)
+        return None if pods is None else [pod.key for pod in pods]
 
     def nodes(self, slot: Node, /) -> Sequence[str]:
-        """Return the remembered nodes, or all nodes while the pods are unknown."""
+        """Return the remembered nodes, or all nodes while the pods are unknown.
+
+        For a node, only current mounts count. Otherwise the nodes of a pool would all wait for each other.
+        """
+        if slot.spec.probe is None:
+            return sorted({pod.state.node_name for pod in self._find_pods(slot, uncached=False) or ()})
         known = self._nodes.get(slot.uid) if self._workloads.find_failure() is None else None
         return sorted(self._workloads.node_names() if known is None else known)
 
@@ -40,6 +46,12 @@ class WatchedMounts(Mounts):
             for slot in view.all(Node)
             if slot.spec.probe
         }
+
+    def _find_pods(self, slot: Node, *, uncached: bool) -> list[PodSummary] | None:
+        view = self._workloads.uncached_view() if uncached else self._workloads.view()
+        if view is None and slot.spec.probe is None:  # A node alone does not start the watches.
+            view = self._workloads.listed_mounts(uncached=uncached)
+        return None if view is None else MachineNeeds(view, Trigger()).mounts(slot)
 
     def _earlier_nodes(self, view: ClusterView, slot: Node) -> Iterable[str]:
         if slot.uid in self._nodes:

@@ -31,7 +31,7 @@ class PodRequests:
 
     Attributes:
         workloads: The cached pods and volumes.
-        mounts: The mounts of standalone machines.
+        mounts: The mounts of the machines' shares.
         blocked: By slot UID, the pods that *off* or a closed schedule blocks. The wake controller sets this.
     """
 

@@ -4,12 +4,14 @@ import threading
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from homelab_api.core import CoreNode, PersistentVolume, PersistentVolumeClaim
-from homelab_autoscaler.demand.cluster import VIEW_KINDS, WORKLOAD_KINDS, ClusterView
+from homelab_autoscaler.demand.cluster import POOL_KINDS, VIEW_KINDS, WORKLOAD_KINDS, ClusterView
+from homelab_autoscaler.demand.machine_needs import may_need_machine
 from homelab_autoscaler.demand.pod_fit.device_summaries import DEVICE_KINDS, SliceSummary
 from homelab_autoscaler.demand.pod_fit.devices import drivers_on
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary, trim_pod
 from homelab_autoscaler.lifecycle.drain.eviction import unfinished_pods_selector
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, KindNotServedError
+from homelab_autoscaler.runtime.errors import suppress_denial
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -19,6 +21,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.cache.dynamic import DynamicWatch
 
 _TRANSFORMS: Final[dict[type[KubeObject], Any]] = {PodSummary: trim_pod}
+_MOUNT_KINDS: Final[tuple[type[KubeObject], ...]] = (PodSummary, PersistentVolumeClaim, PersistentVolume)
 _UNAVAILABLE_RETRY_SECONDS: Final = 240.0
 """The minimum time between two attempts to watch a DRA kind that is not served or is denied."""
 
@@ -53,6 +56,7 @@ class Workloads:
         self._lock = threading.Lock()
         self._watches: dict[type[KubeObject], _Watch] = {}
         self._users: dict[str, Sequence[type[KubeObject]]] = {}
+        self._listed: tuple[float, dict[type[KubeObject], Sequence[Any]]] | None = None
         self._subscribers: list[Callable[[KubeObject | None], None]] = []
 
     def subscribe(self, on_change: Callable[[KubeObject | None], None]) -> None:
@@ -141,16 +145,34 @@ class Workloads:
         """Return the view with all pods and volumes read from the API server, or None if they cannot be read."""
         if (view := self.view()) is None:
             return None
-        kinds: tuple[type[KubeObject], ...] = (PodSummary, PersistentVolumeClaim, PersistentVolume)
-        cached = {(obj.uid, obj.metadata.resource_version): obj for kind in kinds for obj in view.all(kind)}
+        cached = {(obj.uid, obj.metadata.resource_version): obj for kind in _MOUNT_KINDS for obj in view.all(kind)}
 
         def find_cached(metadata: JsonObject) -> KubeObject | None:
             return cached.get((metadata["uid"], metadata["resourceVersion"]))
 
         try:
-            return view.replacing({kind: self._client.list(kind, known=find_cached).items for kind in kinds})
+            return view.replacing({kind: self._client.list(kind, known=find_cached).items for kind in _MOUNT_KINDS})
         except ApiError:
             return None
+
+    def listed_mounts(self, *, uncached: bool) -> ClusterView | None:
+        """Return a view with only the pools, Nodes, pods and volumes, or None after an error. This needs no watch.
+
+        Unless `uncached` is set, the lists are reused for `retry_seconds`. A kind that is denied counts as empty, so
+        that a missing permission does not keep every node on. `ErrorReporter` reports the denial.
+        """
+        listed, now = self._listed, self._clock.monotonic()
+        if listed is None or uncached or now - listed[0] >= self._retry_seconds:
+            listed = now, {}
+            try:
+                for kind in _MOUNT_KINDS:
+                    with suppress_denial():
+                        listed[1][kind] = self._client.list(kind).items
+            except ApiError:
+                return None
+            listed[1][PodSummary] = list(filter(may_need_machine, listed[1].get(PodSummary, ())))
+            self._listed = listed
+        return ClusterView({kind: self._cache.lister(kind).list() for kind in (*POOL_KINDS, CoreNode)} | listed[1])
 
     def node_names(self) -> list[str]:
         """Return the names of all Nodes. This needs no watch of workloads."""

@@ -78,7 +78,7 @@ class Blocked:
 
 
 class Mounts:
-    """What mounts the shares of a standalone machine. This base class finds nothing."""
+    """What mounts the shares of a machine. This base class finds nothing."""
 
     def pods(self, _slot: Node, /, *, uncached: bool) -> Sequence[str] | None:  # noqa: ARG002
         """Return `namespace/name` of the pods, oldest first, or None if they are unknown."""

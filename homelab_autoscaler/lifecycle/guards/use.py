@@ -4,6 +4,7 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
+from homelab_autoscaler.claim.transitions import STARTUP_FAILURES
 from homelab_autoscaler.lifecycle.drain.policy import shed_drain_timeout
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.rules import activity
@@ -92,15 +93,24 @@ def _wait_for_check(inputs: GuardInput, wait: Condition) -> Blocked:
 
 
 def mounted(inputs: GuardInput) -> Blocked | None:
-    """A machine stays on while a pod may have mounted its share. Only standalone machines are matched with mounts."""
-    snapshot, operator = inputs.snapshot, inputs.operator
-    if snapshot.slot.spec.probe is None:
+    """A machine stays on while a pod may have mounted its share."""
+    snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
+    is_node = snapshot.slot.spec.probe is None
+    has_boot_failed = claim is not None and claim.status.reason in STARTUP_FAILURES and not snapshot.is_running
+    if is_node and (snapshot.node is None or has_boot_failed):
         return None
-    if snapshot.is_forced_off:
-        return None if shed_drain_timeout(snapshot) is None else _wait_for_shed_nodes(inputs)
-    pods = operator.mounts.pods(snapshot.slot, uncached=operator.uncached)
-    command = f"`homelab-autoscaler off {snapshot.slot.name} --force`"
-    force = f". To power it off anyway, which can lose data, run {command}"
+    blocked = _wait_for_shed_nodes(inputs) if snapshot.is_forced_off else _wait_for_pods(inputs)
+    # Two nodes that mount each other's shares would otherwise wait for each other.
+    if blocked and is_node and activity.must_pods_leave(snapshot, inputs.operator):
+        return replace(blocked, effect=Effect.DELAY, allows_drain=inputs.job is None)
+    return blocked
+
+
+def _wait_for_pods(inputs: GuardInput) -> Blocked | None:
+    slot, operator = inputs.snapshot.slot, inputs.operator
+    # A node rarely has a share, so all pods are listed only for the last check before its power command.
+    pods = operator.mounts.pods(slot, uncached=operator.uncached and bool(slot.spec.probe or inputs.job))
+    force = f". To power it off anyway, which can lose data, run `homelab-autoscaler off {slot.name} --force`"
     if pods is None:
         message = "the operator cannot read the pods and volumes, so a share may be mounted. If this lasts, run"
         return Blocked("MountsUnknown", f"{message} `homelab-autoscaler doctor`{force}", inputs.retry_at, Effect.CANCEL)
@@ -112,6 +122,8 @@ def mounted(inputs: GuardInput) -> Blocked | None:
 
 
 def _wait_for_shed_nodes(inputs: GuardInput) -> Blocked | None:
+    if shed_drain_timeout(inputs.snapshot) is None:
+        return None
     for name in inputs.operator.mounts.nodes(inputs.snapshot.slot):
         node = inputs.operator.node_snapshot(name)
         if node is not None and node.may_be_running and _waits_in_power_cut(inputs.snapshot, node, inputs.settings):
