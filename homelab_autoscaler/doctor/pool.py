@@ -211,8 +211,8 @@ def check_node_objects(state: DoctorState) -> Iterator[Finding]:
             yield check.warning(sentence, subject, fix=fix)
         elif reason == StorageReason.UNKNOWN:
             fix = (
-                "The operator checks again while the machine is on. It needs permission to list pods and "
-                "PersistentVolumes, and to get CSINodes. To decide yourself, set spec.nodeObjects of the Group."
+                "The operator checks again while the machine is on. It needs permission to list PersistentVolumes and "
+                "pods, and to get CSINodes. To decide yourself, set spec.nodeObjects of the Group."
             )
             yield check.warning(sentence, subject, fix=fix)
         else:

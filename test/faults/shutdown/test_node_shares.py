@@ -4,6 +4,7 @@ import pytest
 from virtual.cluster import NAMESPACE, run_sync
 from virtual.pending_pods import create_pending_pod
 from virtual.queries import job_commands
+from virtual.ups import BATTERY, UPS_SPEC
 
 from homelab_api.core import PersistentVolume, PersistentVolumeClaim, Pod
 from homelab_api.v2alpha1 import Call
@@ -126,3 +127,17 @@ def test_nodes_that_mount_their_own_and_each_others_shares_power_off(cluster):
         set_off(cluster, machine)
     for machine in "mn":
         wait_until_off(cluster, machine)
+
+
+@exhaustive
+def test_node_is_powered_off_after_the_mount_has_ended_in_a_power_cut(cluster):
+    cluster.apply_group(ups=UPS_SPEC)
+    boot_server(cluster)
+    cluster.add_machine("n", boot_seconds=1, stop_seconds=1)
+    cluster.claim_and_wait_until_ready("n", call=Call.MANUAL)
+    mount(cluster, node="node-n")
+    cluster.run(5)
+    cluster.create_pdb("all", {})
+    cluster.ups.report(BATTERY)
+    cluster.until("the command is sent", lambda: "off" in cluster.commands(), within=400)
+    assert cluster.get(Pod, "client") is None
