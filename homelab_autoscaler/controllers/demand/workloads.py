@@ -172,7 +172,8 @@ class Workloads:
                 return None
             listed[1][PodSummary] = list(filter(may_need_machine, listed[1].get(PodSummary, ())))
             self._listed = listed
-        return ClusterView({kind: self._cache.lister(kind).list() for kind in (*POOL_KINDS, CoreNode)} | listed[1])
+        cached: tuple[type[KubeObject], ...] = (*POOL_KINDS, CoreNode)
+        return ClusterView({kind: self._cache.lister(kind).list() for kind in cached}).replacing(listed[1])
 
     def node_names(self) -> list[str]:
         """Return the names of all Nodes. This needs no watch of workloads."""

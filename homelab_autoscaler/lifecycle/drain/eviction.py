@@ -117,7 +117,7 @@ def find_pods_with_data(client: Client, node_name: str, group: Group | None) -> 
     try:
         pods = client.list_bounded(PodManifest, unfinished_pods_selector(node_name)).items
     except IncompleteListError as error:
-        pods = error.items
+        pods = list(error.items)
     return {pod.uid: reason for pod in pods if (reason := why_eviction_loses_data(pod, group))}
 
 
