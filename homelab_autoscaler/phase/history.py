@@ -136,6 +136,11 @@ def record_display_status(
     }
 
 
+def only_display_status(patch: JsonObject) -> JsonObject:
+    """Return the part of a status patch that rewrites no list, which could have entries of an unknown format."""
+    return {key: value for key, value in patch.items() if key in {"displayStatus", "displayStatusSince"}}
+
+
 def record_health(status: SlotStatus, power: PowerState, *, is_power_unknown: bool) -> JsonObject:
     """Return the status patch that records the machine's health. It is empty if the health is unchanged."""
     if power is PowerState.ON:

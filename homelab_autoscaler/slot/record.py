@@ -147,7 +147,7 @@ class Record:
         stored = obj.metadata.annotations.get(cls.annotation)
         if stored == (record and record.serialize()) or cls.is_damaged(obj) or is_in_other_format(obj):
             return {}
-        text = record and record._text_for(obj)  # noqa: SLF001 - an instance of this class
+        text = record._text_for(obj) if record else None  # noqa: SLF001 - an instance of this class
         return {} if text == stored else {cls.annotation: text}
 
     def changes_to(self, obj: KubeObject) -> dict[str, str | None]:

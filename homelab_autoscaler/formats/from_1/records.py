@@ -19,7 +19,7 @@ Time = Annotated[AwareDatetime, Strict(), PlainSerializer(format_time)]
 
 def time_text(at: datetime | None) -> str | None:
     """Return a time as it is stored, or None."""
-    return at and format_time(at)
+    return format_time(at) if at else None
 
 
 def time_of(text: str | None) -> datetime | None:

@@ -57,7 +57,8 @@ def _is_stopping(claim: JsonObject) -> bool:
 
 def _from_claims(machine: StoredMachine) -> JsonObject:
     """Return the requests of the live claims, and of a failed claim that was to be renewed."""
-    renewed, record = ManualRequest.read(machine.slot), {}
+    renewed = ManualRequest.read(machine.slot)
+    record: JsonObject = {}
     for claim in sorted(machine.claims, key=lambda entry: entry["metadata"]["creationTimestamp"]):
         is_renewed = renewed is not None and renewed.claim_uid == claim["metadata"]["uid"] and _has_failed(claim)
         if is_renewed or (claims.is_live(claim) and claims.is_in_format_1(claim)):

@@ -15,12 +15,13 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import merge_conditions, without_conditions
-from homelab_api.v2alpha1 import DisplayStatus, SlotCondition
+from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.claim.status import publish_condition_warnings
 from homelab_autoscaler.energy.record import record_energy
 from homelab_autoscaler.lifecycle.status.display_status import describe_status
 from homelab_autoscaler.lifecycle.status.ready_condition import ready_condition
 from homelab_autoscaler.phase import derive, expire_history, record_display_status, record_health, record_phase
+from homelab_autoscaler.phase.history import only_display_status
 from homelab_autoscaler.runtime import ConflictError, patch_metadata
 from homelab_autoscaler.slot.unreadable import why_format_unreadable
 
@@ -138,10 +139,8 @@ class SlotStatusWriter:
         """Patch the status with `fields` and the changed conditions, if there is anything. False on a conflict."""
         slot = snapshot.slot
         status = dict(fields)
-        if why_format_unreadable(slot):  # Rewriting a list such as the history would drop its unknown entries.
-            status = (
-                {} if slot.status.display_status is DisplayStatus.PROBLEM else {"displayStatus": DisplayStatus.PROBLEM}
-            )
+        if why_format_unreadable(slot):
+            status = only_display_status(fields)
         elif "phase" in fields or "powerState" in fields:
             # The energy record is only updated together with one of these fields.
             status |= record_energy(slot, self.metering.sample(snapshot))
@@ -156,7 +155,8 @@ class SlotStatusWriter:
         return True
 
 
-def patch_slot_records(client: Client, slot: Node, changes: Mapping[str, str | None]) -> None:
-    """Apply the result of `Record.changes`, unless it is empty."""
+def patch_slot_records(client: Client, slot: Node, changes: Mapping[str, str | None]) -> bool:
+    """Apply the result of `Record.changes`. Return False if it is empty."""
     if changes:
         patch_metadata(client, slot, {"annotations": changes})
+    return bool(changes)
