@@ -115,7 +115,7 @@ class StoredRequests(RecordWithDefaults):
     @classmethod
     def fix(cls, obj: KubeObject) -> str:
         """Advise against a removal, which would end the mode *off*."""
-        return f"To replace it, set the mode again with `homelab-autoscaler on`, `off` or `auto` for {obj.name}"
+        return f"To replace it, set the mode again: {_mode_commands(obj.name)}"
 
     @property
     def claim_uid(self) -> str:
@@ -165,10 +165,11 @@ def why_paused(slot: Node) -> str:
     """Return the explanation and the fix if the machine is paused, or ""."""
     if not StoredRequests.read(slot).paused:
         return ""
-    return (
-        f"machine {slot.name} is paused, and is not powered on or off until you set its mode with "
-        "`homelab-autoscaler on`, `off` or `auto`"
-    )
+    return f"machine {slot.name} is paused, and stays as it is until you set its mode: {_mode_commands(slot.name)}"
+
+
+def _mode_commands(name: str) -> str:
+    return f"`homelab-autoscaler on {name}`, `homelab-autoscaler off {name}` or `homelab-autoscaler auto {name}`"
 
 
 def why_kept_off(slot: Node, now: datetime) -> str:

@@ -13,6 +13,7 @@ from homelab_autoscaler.claim.attempts import next_attempt
 from homelab_autoscaler.claim.deadlines import is_past_deadline
 from homelab_autoscaler.claim.sources import MANUAL, source_of
 from homelab_autoscaler.claim.status import is_condition_true
+from homelab_autoscaler.claim.stored_requests import is_recorded
 from homelab_autoscaler.claim.validation import invalid_claim_fields
 from homelab_autoscaler.controllers.claim.cleanup import claims_to_summarize, reconcile_deleting, record_summary
 from homelab_autoscaler.controllers.claim.heartbeat import check_heartbeat
@@ -68,7 +69,9 @@ def _check_time_limits(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
     deps.overdue_startups.observe(snapshot)
     if claim.phase is ClaimPhase.READY:
         return check_heartbeat(deps, snapshot, deps.claim_status.clear_deadline(claim))
-    if is_past_deadline(claim, snapshot.now) and deps.overdue_startups.is_postponed(snapshot):
+    # The request of an applied claim outlasts its failure only once the slot controller has stored it.
+    is_unrecorded = snapshot.stored_requests.claim_uid == claim.uid and not is_recorded(snapshot.slot, claim)
+    if is_past_deadline(claim, snapshot.now) and (is_unrecorded or deps.overdue_startups.is_postponed(snapshot)):
         return deps.after_retry_interval(snapshot.now)
     if failure := _find_exceeded_startup_limit(deps, snapshot, claim):
         deps.claim_status.fail(claim, failure.reason, with_start_problem(failure.message, snapshot.slot))

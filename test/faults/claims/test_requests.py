@@ -413,7 +413,7 @@ class TestUnreadableRecord:
         cluster.apply_schedule(schedule=window(0, 60))
         cluster.run(90)
         assert cluster.commands() == []
-        assert f"`homelab-autoscaler {fix}`" in cluster.slot().status.requests[0].end
+        assert f"`homelab-autoscaler {fix}`" in cluster.condition(cluster.slot(), "NeedsHuman").message
         with pytest.raises(ActionError, match=fix):
             start_script(cluster)
         assert "Error" not in run_cli(cluster, fix)

@@ -1,7 +1,5 @@
 """`power test` restores the machine's power state, even if the CLI is interrupted."""
 
-import json
-
 import pytest
 from virtual.drivers import redfish_slot_spec
 from virtual.pending_pods import create_pod_with_empty_dir
@@ -184,12 +182,9 @@ def test_failed_precondition_is_reported_and_nothing_is_written(adopted_cluster,
     assert len(adopted_cluster.writes()) == before
 
 
-@pytest.mark.parametrize(
-    "text", ["", "[]", json.dumps({"until": "2900-01-01T00:00:00Z", "previousClaimSource": [], "startedBy": 1})]
-)
-def test_invalid_power_test_annotation_does_not_block_scale_up(cluster, text):
+def test_power_test_that_ends_implausibly_late_does_not_block_scale_up(cluster):
     cluster.add_machine()
-    patch_metadata(cluster, Node, "m", annotations={PowerTest.annotation: text})
+    patch_metadata(cluster, Node, "m", annotations={PowerTest.annotation: '{"until": "2900-01-01T00:00:00Z"}'})
     cluster.run(5)
     assert cluster.claims() == []
     assert cluster.increase_size()

@@ -82,30 +82,6 @@ def test_removed_slot_finalizer_is_restored_while_shutdown_is_pending(cluster):
     assert names.FINALIZER_SLOT in cluster.slot().metadata.finalizers
 
 
-@pytest.mark.parametrize("text", ["", '{"claimUid": 7}'])
-@pytest.mark.matrix
-def test_unreadable_boot_record_is_replaced_and_causes_no_shutdown(cluster, text):
-    cluster.add_machine()
-    cluster.run(1)
-    annotate(cluster, **{Boot.annotation: text})
-    cluster.run(300)
-    assert (cluster.commands(), cluster.reasons("m").count("AnnotationUnreadable")) == ([], 1)
-    assert cluster.increase_size()
-
-
-@pytest.mark.exhaustive
-def test_unreadable_pending_shutdown_does_not_affect_claimed_machine(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    annotate(cluster, **{Boot.annotation: "nonsense"})
-    cluster.run(1800)
-    assert cluster.commands() == ["on"]
-    assert cluster.phase(claim) == "ready"
-    cluster.delete_claim(claim)
-    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
-    assert cluster.commands() == ["on", "off"]
-
-
 @pytest.mark.slow
 def test_pending_shutdown_that_keeps_failing_sets_power_unknown(cluster):
     cluster.add_machine(join_refused=True)

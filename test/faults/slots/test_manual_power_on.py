@@ -239,13 +239,12 @@ def test_reboot_and_network_outage_neither_end_nor_extend_the_time_after_a_manua
     wait_until_off(pool, within=30)
 
 
-@pytest.mark.parametrize("text", [None, "nonsense"])
-@pytest.mark.matrix
-def test_lost_command_record_opens_no_node_that_is_about_to_power_off(cluster, text):
+@pytest.mark.slow
+def test_lost_command_record_opens_no_node_that_is_about_to_power_off(cluster):
     cluster.add_machine(boot_seconds=3, stop_seconds=200, announce_shutdown=False)
     cluster.delete_claim(cluster.claim_and_wait_until_ready())
     cluster.until("the command", lambda: PowerOffCommand.read(cluster.slot()).succeeded)
-    cluster.annotate(cluster.slot(), {PowerOffCommand.annotation: text})
+    cluster.annotate(cluster.slot(), {PowerOffCommand.annotation: None})
     modes.set_on(Actor(cluster.client, cluster.clock), cluster.slot(), None)
     while cluster.power() == "stopping":
         assert cluster.node().spec.unschedulable

@@ -224,11 +224,11 @@ def test_claim_for_running_machine_outlasts_obstacle(cluster, obstacle):
     assert cluster.commands() == []
 
 
-def test_claim_keeps_waiting_when_pending_shutdown_is_damaged(cluster):
+def test_claim_keeps_waiting_when_pending_shutdown_is_removed(cluster):
     start_machine_without_slot(cluster)
     claim = create_slot_and_claim(cluster)
     cluster.run(30)
-    cluster.annotate(cluster.slot(), {Boot.annotation: "nonsense"})
+    cluster.annotate(cluster.slot(), {Boot.annotation: None})
     cluster.run(30)
     assert_waits(cluster, claim)
 

@@ -8,6 +8,7 @@ import pytest
 
 from homelab_api import names, v2alpha1
 from homelab_api.crd import DEFINITIONS
+from homelab_api.crd.retired_fields import RETIRED_FIELDS
 from homelab_api.fivespot import v1beta1
 from homelab_api.meta import KubeObject
 from homelab_api.spotschedules import v1alpha1 as spotschedules
@@ -82,6 +83,7 @@ def test_api_reference_lists_every_nested_field(api_page):
             yield from field_names(field)
 
     listed = set(re.findall(r"^\| `(?:\S+\.)?(\w+)` \|", api_page, re.MULTILINE))
+    listed |= {field.name for field in RETIRED_FIELDS}  # Users must not set them.
     for definition in DEFINITIONS:
         root = definition.to_json()["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]
         assert {*field_names(root["spec"]), *field_names(root["status"])} <= listed

@@ -17,7 +17,9 @@ def test_each_obstacle_to_a_new_claim_is_reported_with_its_cause(make, settings)
     assert causes(powered_on, claims=[gone], jobs=[make.job("startup", "Complete")], node=unreachable) == []
     assert causes(powered_on, claims=[gone], node=never_updated) == [ObstacleKind.SHUTDOWN_PENDING]
     assert causes(powered_on) == [ObstacleKind.SHUTDOWN_PENDING]
-    assert causes(make.slot(metadata={"annotations": {PowerTest.annotation: "{}"}})) == [ObstacleKind.POWER_CYCLE_TEST]
+    assert causes(make.slot(metadata={"annotations": PowerTest(make.at(0)).to_annotation()})) == [
+        ObstacleKind.POWER_CYCLE_TEST
+    ]
     assert causes(make.slot(metadata={"deletionTimestamp": make.now})) == [ObstacleKind.DELETING]
     assert causes(claims=[make.claim()], reclaimed=True, same_node_slots=["b"]) == [
         ObstacleKind.RECLAIMED,
