@@ -250,15 +250,16 @@ CloudNativePG:
   pods:
     cloudnative-pg: {keepsOn: false, owner: Deployment, emptyDirs: [scratch-data=/controller]}
     postgres-primary: {keepsOn: PodDisruptionBudget, owner: postgresql.cnpg.io/v1/Cluster,
-      emptyDirs: [scratch-data=/controller, "shm:Memory"], claim: network, antiAffinity: preferred, budget: {minAvailable: 1}}
+      emptyDirs: [scratch-data=/controller, "shm:Memory"], claim: network, antiAffinity: preferred,
+      budget: {minAvailable: 1}}
     postgres-replica: {keepsOn: false, owner: postgresql.cnpg.io/v1/Cluster,
       emptyDirs: [scratch-data=/controller, "shm:Memory"],
       replicas: 2, claim: network, antiAffinity: preferred, budget: {minAvailable: 1}}
     postgres-replica-on-local-volume: {keepsOn: fits on no other node, owner: postgresql.cnpg.io/v1/Cluster,
       emptyDirs: [scratch-data=/controller, "shm:Memory"], replicas: 2, claim: local, antiAffinity: preferred,
       budget: {minAvailable: 1}}
-    postgres-initdb: {keepsOn: running Job, owner: Job, emptyDirs: [scratch-data=/controller, "shm:Memory"], claim: network,
-      antiAffinity: preferred}
+    postgres-initdb: {keepsOn: running Job, owner: Job, emptyDirs: [scratch-data=/controller, "shm:Memory"],
+      claim: network, antiAffinity: preferred}
     pgbouncer: {keepsOn: false, owner: Deployment, emptyDirs: [scratch-data=/controller]}
 
 KEDA:

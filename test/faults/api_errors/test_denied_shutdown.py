@@ -72,5 +72,6 @@ def test_forced_drain_ends_at_timeout_when_listing_pods_is_denied(cluster):
     cluster.delete_claim(claim)
     cluster.run(60)
     assert RBAC_DENIAL.message in cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED).message
-    cluster.until("off", lambda: is_off_and_idle(cluster), within=400)
+    cluster.until("off", lambda: is_off_and_idle(cluster, expect_node_deleted=False), within=400)
     assert job_commands(cluster) == ["on", "off"]
+    assert cluster.condition(cluster.slot(), SlotCondition.NODE_KEPT).reason == "StorageUnknown"
