@@ -65,6 +65,8 @@ JOB_TYPE_RECLAIM: Final = "reclaim"
 # Finalizers
 FINALIZER_SLOT: Final = f"{GROUP}/slot"
 """On a slot whose machine may be on or whose Node has the operator's taints, for cleanup on deletion."""
+FINALIZER_SAVE: Final = f"{GROUP}/save"
+"""On a slot, a Group or a slot's schedule, so that its mode, freeze or override is saved before it is deleted."""
 FINALIZER_MACHINE: Final = f"{GROUP}/machine"
 """On a claim once its startup is committed. The machine may be on, so deleting the claim must power it off."""
 FINALIZER_RECLAIM: Final = f"{GROUP}/reclaim"
@@ -72,13 +74,15 @@ FINALIZER_RECLAIM: Final = f"{GROUP}/reclaim"
 
 # Annotations on CRDs and Groups
 ANNOTATION_FORMAT: Final = f"{GROUP}/format"
-"""On a Group or slot: the [format](../design/formats.md) of its stored data. The operator sets it."""
+"""On a Group, a slot or a ConfigMap with saved settings: the [format](../design/formats.md) of its stored data."""
 ANNOTATION_SCHEMA: Final = f"{OPERATOR_DOMAIN}/schema"
 """On the project's CRDs: the schema revision, which increases whenever their fields change."""
 ANNOTATION_UPS_RESUME: Final = f"{GROUP}/ups-resume"
 """On a Group, set to its `status.ups.unreachableSince`: end the power cut although the UPS cannot be read."""
 
 # Annotations on slots
+ANNOTATION_SAVED: Final = f"{GROUP}/saved"
+"""`<uid>/<value>`, also on Groups and schedules: the mode, freeze or override that the operator has saved."""
 ANNOTATION_LOCK: Final = f"{OPERATOR_DOMAIN}/operation-lock"
 """`scale-up` or `scale-down`: the operation that holds the lock. To lock a slot yourself, set the next three too."""
 ANNOTATION_LOCK_OWNER: Final = f"{OPERATOR_DOMAIN}/lock-owner"

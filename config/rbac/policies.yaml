@@ -190,8 +190,10 @@ spec:
     message: the operator and Cluster Autoscaler can create only their own leader election Lease
     reason: Forbidden
   - expression: 'request.resource.resource != ''configmaps'' || (request.userInfo.username == ''system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler''
-      ? variables.name.startsWith(''reclaim-agent-'') : variables.name == ''cluster-autoscaler-status'')'
-    message: the operator can write only the agents' ConfigMaps, and Cluster Autoscaler only its status
+      ? variables.name.startsWith(request.namespace == ''homelab-autoscaler-system'' ? ''homelab-saved-'' : ''reclaim-agent-'')
+      : variables.name == ''cluster-autoscaler-status'')'
+    message: the operator can write only the agents' ConfigMaps and saved settings, and Cluster Autoscaler only
+      its status
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -726,6 +728,130 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: homelab-autoscaler-saved-settings
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - ''
+      apiVersions:
+      - '*'
+      operations:
+      - CREATE
+      - UPDATE
+      - DELETE
+      resources:
+      - configmaps
+      scope: '*'
+  matchConditions:
+  - name: not-the-manager
+    expression: '!(request.userInfo.username == ''system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler'')'
+  - name: is-saved-setting
+    expression: request.namespace == 'homelab-autoscaler-system' && [object, oldObject].exists(obj, obj != null
+      && has(obj.metadata.name) && obj.metadata.name.startsWith('homelab-saved-'))
+  validations:
+  - expression: request.operation == 'DELETE' || oldObject != null && has(oldObject.metadata.deletionTimestamp)
+      && has(object.data) == has(oldObject.data) && (!has(object.data) || object.data == oldObject.data) && dyn(object.metadata).all(key,
+      key in ['finalizers', 'generation', 'managedFields', 'resourceVersion'] || key in dyn(oldObject.metadata)
+      && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in ['finalizers',
+      'generation', 'managedFields', 'resourceVersion'] || key in dyn(object.metadata))
+    message: only the operator can write the ConfigMaps homelab-saved-*. Use `homelab-autoscaler off`, `on`, `auto`
+      or `freeze`
+    reason: Forbidden
+  - expression: request.operation != 'DELETE' || has(namespaceObject.metadata.deletionTimestamp) || authorizer.group('infra.homecluster.dev').resource('nodes').check('keep-off').allowed()
+    message: you are not allowed to delete a saved setting, which could be the mode off. Ask a user who has the
+      RBAC verb "keep-off" on "nodes" in all namespaces
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: homelab-autoscaler-saved-settings
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+spec:
+  policyName: homelab-autoscaler-saved-settings
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: homelab-autoscaler-unsaved-settings
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - infra.homecluster.dev
+      apiVersions:
+      - '*'
+      operations:
+      - UPDATE
+      resources:
+      - nodes
+      scope: '*'
+    - apiGroups:
+      - infra.homecluster.dev
+      apiVersions:
+      - '*'
+      operations:
+      - UPDATE
+      resources:
+      - groups
+      scope: '*'
+    - apiGroups:
+      - 5spot.finos.org
+      apiVersions:
+      - '*'
+      operations:
+      - UPDATE
+      resources:
+      - scheduledmachines
+      scope: '*'
+  variables:
+  - name: before
+    expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
+  - name: after
+    expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
+  - name: key
+    expression: '{''nodes'': ''infra.homecluster.dev/requests'', ''groups'': ''infra.homecluster.dev/freeze'', ''scheduledmachines'':
+      ''5spot.finos.org/override''}[request.resource.resource]'
+  - name: value
+    expression: 'variables.key in variables.before ? string(variables.before[variables.key]) : '''''
+  validations:
+  - expression: '''infra.homecluster.dev/saved'' in variables.after || !(''infra.homecluster.dev/saved'' in variables.before)
+      || variables.before[''infra.homecluster.dev/saved''] == object.metadata.uid + ''/'' + variables.value || size(variables.value)
+      > 32768'
+    message: this would drop a mode, freeze or override that the operator has not saved yet. Try again when the
+      operator is running, or use `kubectl apply`
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: homelab-autoscaler-unsaved-settings
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+spec:
+  policyName: homelab-autoscaler-unsaved-settings
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: homelab-autoscaler-reserved-keys
   labels:
     app.kubernetes.io/name: homelab-autoscaler
@@ -1042,6 +1168,9 @@ spec:
   - name: new
     expression: '''infra.homecluster.dev/requests'' in variables.after ? string(variables.after[''infra.homecluster.dev/requests''])
       : '''''
+  - name: isRestored
+    expression: '''infra.homecluster.dev/saved'' in variables.before && string(variables.before[''infra.homecluster.dev/saved'']).startsWith(object.metadata.uid
+      + ''/'')'
   - name: isAuthor
     expression: 'oldObject == null || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object
       != null ? object : oldObject).metadata.name).check(''update'').allowed() || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).check(''create'').allowed()'
@@ -1057,8 +1186,8 @@ spec:
       the RBAC verb "update" on "nodes", for example with the ClusterRole homelab-autoscaler-admin
     reason: Forbidden
   - expression: variables.new == variables.old || !variables.new.matches('\\\\u00[4-7]') && (variables.isAuthor
-      || variables.new.substring(size(variables.new.find('^\\{("adopted":true,?)?("claim":"([^"\\\\]|\\\\.)*",?)?("claimExpiresAt":"([^"\\\\]|\\\\.)*",?)?("off":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("on":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("paused":true,?)?("retryAfterClaim":"([^"\\\\]|\\\\.)*",?)?("scripts":\\{("\\w{4,}":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)*\\},?)?("untested":true,?)?')))
-      in ['', '}', variables.old.substring(size(variables.old.find('^\\{("adopted":true,?)?("claim":"([^"\\\\]|\\\\.)*",?)?("claimExpiresAt":"([^"\\\\]|\\\\.)*",?)?("off":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("on":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("paused":true,?)?("retryAfterClaim":"([^"\\\\]|\\\\.)*",?)?("scripts":\\{("\\w{4,}":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)*\\},?)?("untested":true,?)?')))])
+      || variables.new.substring(size(variables.new.find('^\\{("adopted":true,?)?("auto":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("claim":"([^"\\\\]|\\\\.)*",?)?("claimExpiresAt":"([^"\\\\]|\\\\.)*",?)?("off":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("on":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("paused":true,?)?("retryAfterClaim":"([^"\\\\]|\\\\.)*",?)?("scripts":\\{("\\w{4,}":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)*\\},?)?("untested":true,?)?')))
+      in ['', '}', variables.old.substring(size(variables.old.find('^\\{("adopted":true,?)?("auto":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("claim":"([^"\\\\]|\\\\.)*",?)?("claimExpiresAt":"([^"\\\\]|\\\\.)*",?)?("off":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("on":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("paused":true,?)?("retryAfterClaim":"([^"\\\\]|\\\\.)*",?)?("scripts":\\{("\\w{4,}":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)*\\},?)?("untested":true,?)?')))])
     message: you are not allowed to write the annotation infra.homecluster.dev/requests in this format. Use `homelab-autoscaler
       on`
     reason: Forbidden
@@ -1080,6 +1209,11 @@ spec:
       != null ? object : oldObject).metadata.name).check(''keep-off'').allowed()'
     message: you are not allowed to set or replace the mode off. Grant the RBAC verb "keep-off" on "nodes", for
       example with the ClusterRole homelab-autoscaler-admin
+    reason: Forbidden
+  - expression: 'variables.isAuthor || variables.new == variables.old || variables.isRestored || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object
+      != null ? object : oldObject).metadata.name).check(''keep-off'').allowed()'
+    message: you are not allowed to change the mode yet, because the operator may have to restore the mode off of
+      this new or replaced slot. Try again when the operator is running
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

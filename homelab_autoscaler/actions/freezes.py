@@ -8,6 +8,7 @@ from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.lookup import find_pool
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.saved.marker import is_restored
 from homelab_autoscaler.slot.freeze import Freeze, find_active_freeze
 from homelab_autoscaler.views.times import format_time_span
 
@@ -39,14 +40,14 @@ def unfreeze(actor: Actor, group: Group) -> Outcome:
     """End the pool's freeze now, if a user has frozen it."""
     current = Freeze.read(group)
     now = actor.clock.now().replace(microsecond=0)
+    # The freeze gets an end instead of being removed. An operator that was down during the freeze needs that time to
+    # extend the claims' deadlines. On a new or replaced pool, it also replaces a saved freeze.
+    ended = replace(current or Freeze(), until=now).serialize()
     if current is None or not current.is_active(now):
+        if current is None and not is_restored(group):
+            _set_freeze_annotation(actor.client, group, ended)
         return Outcome([f'pool "{group.name}" is not frozen'])
-    if current.until is None:  # The annotation has no readable end time.
-        _set_freeze_annotation(actor.client, group, value=None)
-    else:
-        # Set the end time to now instead of removing the annotation. An operator that was down during the freeze needs
-        # that time to extend the claims' deadlines.
-        _set_freeze_annotation(actor.client, group, replace(current, until=now).serialize())
+    _set_freeze_annotation(actor.client, group, ended)
     return Outcome([f'pool "{group.name}" unfrozen. Before, it was {_describe(actor, current)}'])
 
 
@@ -87,8 +88,8 @@ def _freeze_start(group: Group, now: datetime) -> datetime:
     return now.replace(microsecond=0)
 
 
-def _set_freeze_annotation(client: Client, group: Group, value: str | None) -> None:
-    """Set the freeze annotation, or remove it if `value` is None.
+def _set_freeze_annotation(client: Client, group: Group, value: str) -> None:
+    """Set the freeze annotation.
 
     The UID in the patch makes it fail if the pool was deleted and re-created with the same name.
     """

@@ -32,11 +32,13 @@ from homelab_autoscaler.lifecycle.rules.requests import MachineRequest
 from homelab_autoscaler.lifecycle.status.display_status import describe_request
 from homelab_autoscaler.power.result import USE_ANSWERS
 from homelab_autoscaler.runtime import ConflictError, patch_metadata
+from homelab_autoscaler.saved.marker import is_restored
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.power_cut import find_power_cut, why_claim_rejected
 from homelab_autoscaler.slot.requests import (
     ENDED_SCRIPTS,
     MAX_SCRIPTS,
+    Auto,
     Mode,
     Off,
     On,
@@ -185,7 +187,8 @@ def set_auto(actor: Actor, slot: Node, *, end_initial_requests: bool = True, for
     def clear(current: Node, record: StoredRequests) -> StoredRequests:
         if for_pool:
             check_pool_may_set(actor, current, record, Mode.AUTO)
-        record = replace(record, on=None, off=None)
+        auto = None if is_restored(current) else Auto(for_pool, end_initial_requests)
+        record = replace(record, on=None, off=None, auto=auto)
         return replace(record, adopted=False, untested=False, paused=False) if end_initial_requests else record
 
     change = change_requests(actor, slot, clear)

@@ -8,6 +8,7 @@ from homelab_api.meta import parse_duration
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.errors import ActionError, InvalidInputError
 from homelab_autoscaler.runtime import ConflictError, patch_metadata
+from homelab_autoscaler.saved.marker import is_restored
 from homelab_autoscaler.schedule.evaluation import current_calendar
 from homelab_autoscaler.schedule.parser import format_override, parse_override, parse_schedule, validate_spec
 from homelab_autoscaler.schedule.validation import Blocks
@@ -77,7 +78,7 @@ def _override(actor: Actor, machine: ScheduledMachine, compute_override: Compute
     now = actor.clock.now()
     machine = _apply_override(actor.client, machine, now, compute_override)
     override = parse_override(machine.metadata.annotations)
-    if override is None:
+    if override is None or override.until <= now:
         return Outcome([f'schedule "{machine.name}" follows its normal hours again'], written=machine)
     until = actor.format_time(override.until)
     state = "open" if override.open else "closed"
@@ -103,6 +104,8 @@ def _apply_override(
             raise ActionError(
                 f'cannot override schedule "{machine.name}", because it is disabled. Set {fields} to true.'
             )
+        if new_override is None and machine.spec.slot_ref and not is_restored(machine):
+            new_override = ScheduleOverride(now, open=False)  # It has ended, and replaces a saved one.
         if new_override is None and ANNOTATION_OVERRIDE not in annotations:
             return machine
         text = None if new_override is None else format_override(new_override)

@@ -5,8 +5,10 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
+from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.actions.modes import change_requests, check_may_power_on, with_retry
+from homelab_autoscaler.saved.marker import is_restored
 from homelab_autoscaler.slot.requests import (
     ENDED_SCRIPTS,
     MAX_SCRIPTS,
@@ -20,7 +22,6 @@ from homelab_autoscaler.slot.unreadable import why_unreadable
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.actions.base import Actor
 
 _RENEW_AFTER: Final = timedelta(seconds=30)
@@ -45,7 +46,12 @@ class ScriptRequest:
         """
         if self._until is None:
             check_may_power_on(self._actor, self._slot)
-        change = change_requests(self._actor, self._slot, self._renewed)
+        try:
+            change = change_requests(self._actor, self._slot, self._renewed)
+        except ActionError:
+            # A slot that was created again has this request too, so the next call renews it there.
+            self._slot = self._actor.client.get(Node, self._slot.name, self._slot.namespace)
+            raise
         self._until = change.after.scripts[self._id].until
         if rejection := why_kept_off(change.slot, self._actor.clock.now()):
             raise ActionError(rejection)
@@ -75,7 +81,7 @@ class ScriptRequest:
         if own is None:
             if rejection := why_kept_off(slot, now):
                 raise ActionError(rejection)
-            if self._until is not None and now < self._until and not record.has_requests:
+            if self._until is not None and now < self._until and not record.has_requests and is_restored(slot):
                 self._until = now + SCRIPT_EXPIRY
                 raise ActionError("a user has deleted its NodeClaim")
             if len(running) >= MAX_SCRIPTS:

@@ -60,7 +60,26 @@ def current_requests(
     # With `sets_on`, an unrecorded claim would set *on* again after `auto`.
     if recorded and (record.has_requests or sets_on):
         return replace(record, claim=_claim_key(slot, recorded), claim_expires_at=recorded.spec.expires_at)
+    if record.has_requests and not claims and was_claimed_as_earlier_slot(slot, record):
+        return record
     return replace(record, claim="", claim_expires_at=None)
+
+
+def was_claimed_as_earlier_slot(slot: Node, record: StoredRequests) -> bool:
+    """Return whether the record is from an earlier slot, whose machine was on for these requests."""
+    return bool(record.claim) and not record.claim.startswith(slot.uid)
+
+
+def are_claims_intact(slot: Node, claims: Sequence[NodeClaim]) -> bool:
+    """Return whether `current_requests` is valid for a deleted slot.
+
+    The garbage collector may have deleted its claims, which looks like a user's deletion.
+    """
+    record, deleted_at = StoredRequests.read(slot), slot.metadata.deletion_timestamp
+    named = {record.claim, record.on.applied if record.on else ""} - {""}
+    deletions = filter(None, (claim.metadata.deletion_timestamp for claim in claims))
+    are_present = named <= {_claim_key(slot, claim) for claim in claims}
+    return are_present and deleted_at is not None and all(at < deleted_at for at in deletions)
 
 
 def is_recorded(slot: Node, claim: NodeClaim) -> bool:

@@ -21,6 +21,7 @@ from homelab_autoscaler.claim.wording import is_failure
 from homelab_autoscaler.controllers.conversion import convert_group
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers
+from homelab_autoscaler.controllers.saved_settings import WithSavedSettings
 from homelab_autoscaler.formats.version import awaits_conversion
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.rules import activity
@@ -230,5 +231,5 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         .watches(Node, mappers.to_groups(mappers.slot), namespace=namespace, in_informer_thread=True)
         .watches(NodeClaim, mappers.to_groups(mappers.slot_of_claim), namespace=namespace, in_informer_thread=True)
         .watches(CoreNode, mappers.to_groups(mappers.slots_of_node), in_informer_thread=True)
-        .complete(ErrorReporter(deps, GroupReconciler(deps), deps.cached.groups.get))
+        .complete(ErrorReporter(deps, WithSavedSettings(deps, Group, GroupReconciler(deps)), deps.cached.groups.get))
     )

@@ -5,7 +5,16 @@ from typing import TYPE_CHECKING, NamedTuple
 from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.controllers import group, job_monitor, maintenance, node_memory, observation, probe, ups
+from homelab_autoscaler.controllers import (
+    group,
+    job_monitor,
+    maintenance,
+    node_memory,
+    observation,
+    probe,
+    saved_settings,
+    ups,
+)
 from homelab_autoscaler.controllers.claim import controller as claim_controller
 from homelab_autoscaler.controllers.demand import idle, rollout, wake
 from homelab_autoscaler.controllers.demand.requests import PodRequests
@@ -83,6 +92,7 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
     observation.setup(manager, deps)
     probe.setup(manager, deps)
     group.setup(manager, deps)
+    saved_settings.setup(manager, deps)
     ups.setup(manager, deps)
     schedule_controller.setup(manager, deps, schedule_states, agent_config)
     shipped_schedules.setup(manager, deps)

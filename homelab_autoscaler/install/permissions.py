@@ -87,7 +87,7 @@ MANAGER_PERMISSIONS: Final = (
         _INFRA_GROUP,
         "groups",
         ("get", "list", "patch", "watch"),
-        "informer; uncached check; format conversion",
+        "informer; uncached check; format conversion; finalizer; restore a freeze",
     ),
     Permission(PermissionScope.POOLS, _INFRA_GROUP, "groups/status", ("patch",), "status updates"),
     Permission(
@@ -143,6 +143,13 @@ MANAGER_PERMISSIONS: Final = (
     Permission(PermissionScope.MANAGER, "", "secrets", ("get",), "the operator's certificates", CERTIFICATE_SECRETS),
     Permission(PermissionScope.MANAGER, "", "secrets", ("patch",), "certificate renewal", RENEWED_SECRETS),
     Permission(PermissionScope.MANAGER, "", "pods", ("patch",), "the leader label that the Service selects"),
+    Permission(
+        PermissionScope.MANAGER,
+        "",
+        "configmaps",
+        ("create", "delete", "get", "list", "patch"),
+        "the saved modes, freezes and schedule overrides",
+    ),
     # The namespace of the kubelet Leases.
     Permission(PermissionScope.NODE_LEASES, _COORDINATION, "leases", ("get",), "read kubelet heartbeats"),
     # The `default` namespace, which holds events about nodes.

@@ -6,6 +6,7 @@ from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING
 
+from homelab_api import names
 from homelab_autoscaler.claim.status import ClaimStatusWriter
 from homelab_autoscaler.lifecycle.api_errors import observe_response
 from homelab_autoscaler.lifecycle.drain.drainer import ShutdownDrainer
@@ -34,6 +35,8 @@ from homelab_autoscaler.lifecycle.power_status.condition import PowerConditionTr
 from homelab_autoscaler.lifecycle.rules.overdue import OverdueStartups
 from homelab_autoscaler.lifecycle.status.metering import Metering
 from homelab_autoscaler.lifecycle.status.writer import SlotStatusWriter
+from homelab_autoscaler.saved.keeper import SettingsKeeper
+from homelab_autoscaler.saved.store import Store
 from homelab_autoscaler.slot.node_protection import NodeProtection
 
 if TYPE_CHECKING:
@@ -57,6 +60,7 @@ class LifecycleOptions:
     Attributes:
         namespace: The only namespace whose pools are watched. None watches all namespaces.
         jobs: Defaults for lifecycle Jobs.
+        own_namespace: The namespace of the operator, which holds the saved settings.
         own_node: The node that runs this manager, which must not be powered off.
         own_pod: This manager's pod as `<namespace>/<name>`, or "" if unknown.
         allowed_nodes: Shell patterns of the node names that the operator may manage. Empty allows all.
@@ -65,6 +69,7 @@ class LifecycleOptions:
 
     namespace: str | None = None
     jobs: JobOptions = field(default_factory=JobOptions)
+    own_namespace: str = names.DEFAULT_NAMESPACE
     own_node: str = ""
     own_pod: str = ""
     allowed_nodes: tuple[str, ...] = ()
@@ -80,6 +85,7 @@ class Dependencies:
         cached: The objects in the informer caches.
         operator: What guards and sources of requests read in addition to a snapshot.
         protection: Decides which nodes must not be changed or powered off.
+        saved: Saves and restores modes, freezes and schedule overrides.
         last_errors: The API error of the last reconcile, if any, by controller and reconcile request.
         pods: Inspects the pods of lifecycle Jobs. Workload pods are handled by `drainer`.
         node_deleter: Decides whether the Node of a machine that is off is kept, and otherwise deletes it.
@@ -107,6 +113,7 @@ class Dependencies:
             nodes=self.cached.nodes.list,
             slots_for_node=self.cached.slots_for_node,
         )
+        self.saved = SettingsKeeper(client, clock, Store(client, options.own_namespace))
 
         # Observations that are kept in memory. A restart loses them, which can delay an operation but is safe.
         self.last_errors: dict[tuple[Reconciler, Request], LastError] = {}
@@ -121,9 +128,9 @@ class Dependencies:
 
         # Readers.
         reader_args = (self.heartbeats, clock, settings.power_off_wait, IdentityChecker.from_cache(cache))
-        self.snapshots = CachedSnapshotReader(cache, *reader_args, probed_slots=self.probed_slots)
+        self.snapshots = CachedSnapshotReader(cache, *reader_args, probed_slots=self.probed_slots, saved=self.saved)
         self.uncached_snapshots = UncachedSnapshotReader(
-            client, *reader_args, cached_slots=self.cached.slots, probed_slots=self.probed_slots
+            client, *reader_args, cached_slots=self.cached.slots, probed_slots=self.probed_slots, saved=self.saved
         )
         self.operator = RunningOperatorState(self, options.namespace, schedules, sources)
 

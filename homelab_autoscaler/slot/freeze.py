@@ -49,6 +49,8 @@ class FreezeCause(StrEnum):
     """Applies to one machine, not to its pool."""
     CLOCK_CHANGED = "ClockChanged"
     """Applies to every machine, and only the running operator knows about it."""
+    RESTORING = "Restoring"
+    SAVED_SETTINGS_UNREADABLE = "SavedSettingsUnreadable"
 
 
 @dataclass(frozen=True)

@@ -87,6 +87,16 @@ class Off(UserRequest):
 
 
 @dataclass(frozen=True)
+class Auto:
+    """The value of `StoredRequests.auto`."""
+
+    for_pool: Flag = False
+    """It was set with `--pool`."""
+    ends_initial_requests: Flag = False
+    """It also ends a saved adoption or wait for a power test."""
+
+
+@dataclass(frozen=True)
 class StoredRequests(RecordWithDefaults):
     """The requests that cannot be derived. `on`, `off`, `auto` and `run` change them."""
 
@@ -97,6 +107,8 @@ class StoredRequests(RecordWithDefaults):
     """A user keeps the machine on."""
     off: Off | None = None
     """A user keeps the machine off. This overrules all requests."""
+    auto: Auto | None = None
+    """A user set *auto* on a new or replaced slot, so its saved mode is not restored. The operator removes this."""
     scripts: Annotated[dict[Name, UserRequest], Field(max_length=MAX_SCRIPTS)] = field(default_factory=dict)
     """The commands that run with `run MACHINE -- COMMAND`, by a random ID. Each renews its `until`."""
     adopted: Flag = False

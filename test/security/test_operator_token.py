@@ -229,6 +229,7 @@ def test_token_cannot_obtain_other_secrets_or_tokens_of_its_namespace(thief):
         assert thief.api.request("GET", path).status == 403
     assert outcome(thief, "POST", f"{OWN}/serviceaccounts/{AUTOSCALER}/token", {"spec": {}}) == RBAC
     assert outcome(thief, "POST", f"/apis/rbac.authorization.k8s.io/v1/namespaces/{UNLABELLED}/roles", {}) == RBAC
+    assert outcome(thief, "POST", f"{OWN}/configmaps", {"metadata": {"name": "reclaim-agent-a"}}) == NAMES_POLICY
     leases = f"/apis/coordination.k8s.io/v1/namespaces/{OPERATOR_NAMESPACE}/leases"
     assert outcome(thief, "POST", leases, {"metadata": {"name": AUTOSCALER}}) == NAMES_POLICY
 
@@ -247,7 +248,8 @@ def test_token_changes_only_the_leader_label_of_a_pod(thief):
 
 def test_token_cannot_change_pools_or_the_events_of_others(thief, admin):
     path = f"/apis/{names.GROUP}/v2alpha1/namespaces/{POOLS_NAMESPACE}/groups/pool"
-    assert outcome(thief, "PATCH", path, {"metadata": {"annotations": {"a": "b"}}}) == RBAC
+    assert outcome(thief, "PATCH", path, {"metadata": {"annotations": {"a": "b"}}}) == ACCEPTED
+    assert_all(FIELDS_POLICY, thief, "PATCH", path, [{"spec": {"maxSize": 7}}, {"metadata": MISSING_OWNER}])
     events = "/api/v1/namespaces/default/events"
     event = {"metadata": {"name": "token"}, "involvedObject": {"kind": "Node", "name": "token-worker"}}
     assert outcome(thief, "POST", events, {**event, "reportingComponent": MANAGER}) == ACCEPTED

@@ -11,7 +11,8 @@ from homelab_api import names
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, MergePatch
-from homelab_autoscaler.slot.requests import MAX_SCRIPTS, Off, On, StoredRequests, UserRequest
+from homelab_autoscaler.saved.marker import marker_for
+from homelab_autoscaler.slot.requests import MAX_SCRIPTS, Auto, Off, On, StoredRequests, UserRequest
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
 
@@ -43,12 +44,12 @@ def author(cluster):
 @pytest.fixture
 def write(cluster, pool, webhook_down):
     """A function that lets the operator store one value, and then tries to replace it as a user."""
-    pool.create_slot(SLOT, SLOT)
+    restored = {names.ANNOTATION_SAVED: marker_for(pool.create_slot(SLOT, SLOT), {})}
     operator = cluster.client_for(MANAGER_USER)
 
     def replace_value(user, before, after):
         for client, value in ((operator, before), (user.client, after)):
-            patch = MergePatch({"metadata": {"annotations": {StoredRequests.annotation: value}}})
+            patch = MergePatch({"metadata": {"annotations": {StoredRequests.annotation: value, **restored}}})
             client.patch(Node, SLOT, POOLS_NAMESPACE, patch)
 
     yield replace_value
@@ -129,6 +130,7 @@ def test_claimer_can_write_every_field_and_keep_those_of_others(write, claimer, 
     scripts = {f"{index:08x}": UserRequest(LATER, by) for index in range(MAX_SCRIPTS)}
     own = {
         "on": On(LATER, by, applied="slot/claim"),
+        "auto": Auto(for_pool=True, ends_initial_requests=True),
         "scripts": scripts,
         "claim": "slot/claim",
         "retry_after_claim": "uid",

@@ -170,6 +170,7 @@ def _build_manager(
     manager.add(ups_poller)
     controller_options = replace(
         flags.controllers,
+        own_namespace=own_namespace,
         namespace=pools_namespace,
         jobs=job_options,
         pod_policy=protect_operator(flags.controllers.pod_policy, fetch_own_service_account(manager.client)),

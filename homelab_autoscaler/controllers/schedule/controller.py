@@ -25,6 +25,7 @@ from homelab_api.fivespot.v1beta1 import (
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers, freeze_or_power_cut_changed, requeue_on_clock_jump
+from homelab_autoscaler.controllers.saved_settings import WithSavedSettings
 from homelab_autoscaler.controllers.schedule.workload_clusters import ClusterApiForwarder, new_workload_clusters
 from homelab_autoscaler.controllers.slot.conditions import find_config_error
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
@@ -279,7 +280,9 @@ def setup(
     workloads = new_workload_clusters(manager, deps) if deps.options.workload_clusters else None
     cluster_api_backend = _build_cluster_api_backend(deps, workloads, agent_config)
     schedules = ScheduledMachineReconciler(deps, slot_backend, cluster_api_backend, resolver, states)
-    reconciler: Reconciler = ErrorReporter(deps, schedules, deps.cached.schedules.get)
+    reconciler: Reconciler = ErrorReporter(
+        deps, WithSavedSettings(deps, ScheduledMachine, schedules), deps.cached.schedules.get
+    )
     if workloads is not None:
         reconciler = ClusterApiForwarder(manager, deps, workloads, reconciler)
     mappers, namespace = EventMappers(deps.cached), deps.options.namespace

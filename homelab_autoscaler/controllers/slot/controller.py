@@ -27,7 +27,7 @@ from homelab_autoscaler.controllers.slot import (
     status,
     wake,
 )
-from homelab_autoscaler.controllers.slot.result import Steps, stop_and_requeue
+from homelab_autoscaler.controllers.slot.result import StepResult, Steps, stop_and_requeue
 from homelab_autoscaler.formats.version import awaits_conversion
 from homelab_autoscaler.lifecycle.operation.rollback import (
     abort_without_group,
@@ -52,6 +52,8 @@ if TYPE_CHECKING:
 
 def reconcile_slot(steps: Steps) -> bool:
     """Observe, find the requests, apply the decision table, check the guards and act. Return whether to report."""
+    if steps.run(_sync_saved_settings):
+        return False
     if steps.snapshot.has_unreadable_record:
         steps.run(watch_job, wake.repeat_startup)  # They stop the Jobs that have not sent their command yet.
         return True
@@ -68,6 +70,15 @@ def reconcile_slot(steps: Steps) -> bool:
     with steps.ignoring_denials():
         steps.run(partial(status.copy_waits_to_claim, result=steps.result), update_kept_node)
     return True
+
+
+def _sync_saved_settings(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Save or restore the slot's requests. Stop if the snapshot is incomplete or outdated."""
+    was_patched = deps.saved.sync(snapshot.slot)
+    freeze = deps.saved.find_freeze(snapshot.slot, snapshot.group, *snapshot.schedules)
+    if was_patched or snapshot.awaits_restore or freeze != snapshot.restore_freeze:
+        return stop_and_requeue(deps, snapshot)
+    return StepResult(freeze and deps.after_retry_interval(snapshot.now))  # The ConfigMaps are not watched.
 
 
 def _observe(steps: Steps) -> bool:

@@ -17,6 +17,7 @@ import structlog
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Node, NodeReclaim
+from homelab_autoscaler.claim.stored_requests import are_claims_intact
 from homelab_autoscaler.controllers.claim.cleanup import delete_claim_of_deleted_slot
 from homelab_autoscaler.controllers.slot import conditions, records
 from homelab_autoscaler.energy.accounting import power_unknown_since
@@ -34,7 +35,9 @@ from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.runtime import NotFoundError, Result, get_or_none, patch_metadata
 from homelab_autoscaler.runtime.client.objects import remove_finalizer
+from homelab_autoscaler.saved.marker import is_restored
 from homelab_autoscaler.slot.device_conflicts import find_device_conflicts
+from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.util.mappings import merge
 
 if TYPE_CHECKING:
@@ -47,7 +50,7 @@ log = structlog.get_logger(__name__)
 
 
 def finalize(deps: ControllerDependencies, cached: SlotSnapshot) -> Result:
-    """Stop a deleted slot's Jobs, clean up its Node, delete its claims and remove its finalizer, in this order.
+    """Stop a deleted slot's Jobs, save its requests, clean up its Node, delete its claims and remove its finalizer.
 
     Suspended Jobs and claims are deleted after the Node's cleanup, because they show whether a power-off may have been
     sent. The finalizer is removed last. Otherwise a new slot with the same name could find a deleted claim and power
@@ -63,7 +66,7 @@ def finalize(deps: ControllerDependencies, cached: SlotSnapshot) -> Result:
     started_jobs = [job for job in jobs if not (job.deleting or is_awaiting_unsuspend(job))]
     for job in started_jobs:
         deps.job_stopper.stop(snapshot, job)
-    if started_jobs or resolve_stopped_job(deps, snapshot):
+    if started_jobs or resolve_stopped_job(deps, snapshot) or _save_requests(deps, snapshot):
         return Result(requeue_after=deps.settings.requeue_delay)
     if names.FINALIZER_SLOT in slot.metadata.finalizers:
         for conflict in find_device_conflicts(slot, deps.cached.slots_for_device):
@@ -78,6 +81,17 @@ def finalize(deps: ControllerDependencies, cached: SlotSnapshot) -> Result:
     if names.FINALIZER_SLOT in slot.metadata.finalizers:
         remove_finalizer(deps.client, slot, names.FINALIZER_SLOT)
     return Result()
+
+
+def _save_requests(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
+    """Save the requests, with what users did to the claims before the deletion. Return whether the slot was patched."""
+    slot = snapshot.slot
+    is_due = names.FINALIZER_SAVE in slot.metadata.finalizers and is_restored(slot)
+    if is_due and are_claims_intact(slot, snapshot.claims):
+        changes = snapshot.stored_requests.with_ended(StoredRequests.read(slot), snapshot.now).changes_to(slot)
+        if patch_slot_records(deps.client, slot, changes):
+            return True
+    return deps.saved.sync(slot)
 
 
 def _clean_up_node(deps: Dependencies, snapshot: SlotSnapshot) -> None:

@@ -13,6 +13,7 @@ from homelab_api.v2alpha1 import ClaimPhase, Reason
 from homelab_api.v2alpha1.request import MAX_REQUESTS
 from homelab_autoscaler.claim.create import NewClaim, SlotUnavailableError
 from homelab_autoscaler.claim.sources import MANUAL, SCHEDULE, SOURCES, WAKE_ON_DEMAND, source_of
+from homelab_autoscaler.claim.stored_requests import was_claimed_as_earlier_slot
 from homelab_autoscaler.controllers.claim.cleanup import complete_before_boot
 from homelab_autoscaler.controllers.slot.result import StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle.guards.base import GuardInput
@@ -70,8 +71,9 @@ def _awaits_adoption(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bo
     record = snapshot.stored_requests
     inputs = GuardInput(Operation.SHUTDOWN_NODE, snapshot, deps.settings, deps.operator, "")
     is_decided = record.adopted or record.untested or is_under_test(snapshot.slot)
+    is_known = was_claimed_as_earlier_slot(snapshot.slot, record)
     is_postponed = (snapshot.freeze or snapshot.is_shed) and find_next_request(inputs.request_input) is None
-    return snapshot.is_running and not is_decided and adoptable(inputs) is not None and not is_postponed
+    return snapshot.is_running and not (is_decided or is_known) and adoptable(inputs) is not None and not is_postponed
 
 
 def _next_change_at(deps: ControllerDependencies, inputs: RequestInput) -> datetime | None:

@@ -110,7 +110,7 @@ def copy_waits_to_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, re
 
 def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResult) -> StepResult:
     """Write the slot's phase and conditions: those that the steps put in `result`, and those computed here."""
-    slot, freeze = snapshot.slot, snapshot.machine_freeze
+    slot, freeze = snapshot.slot, snapshot.machine_freeze or snapshot.restore_freeze
     states = (
         conditions.autoscaler_condition(snapshot),
         conditions.exhausted_condition(snapshot, deps.settings),

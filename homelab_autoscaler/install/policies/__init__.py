@@ -10,6 +10,7 @@ from homelab_autoscaler.install.policies.nodes import kubelet_nodes_policy, mirr
 from homelab_autoscaler.install.policies.operator import fields_policy, names_policy
 from homelab_autoscaler.install.policies.operator_jobs import jobs_policy
 from homelab_autoscaler.install.policies.operator_nodes import nodes_policy
+from homelab_autoscaler.install.policies.saved import saved_settings_policy, unsaved_settings_policy
 from homelab_autoscaler.install.policies.slots import operator_namespace_policy, slot_annotations_policy
 from homelab_autoscaler.install.policies.users import user_policies
 from homelab_autoscaler.install.policies.wake_on_lan import pool_pod_policies
@@ -28,6 +29,8 @@ def default_policies(install: InstallNamespaces) -> list[Policy]:
         nodes_policy(install),
         slot_annotations_policy(install),
         operator_namespace_policy(install),
+        saved_settings_policy(install),
+        unsaved_settings_policy(),
         reserved_keys_policy(),
         kubelet_nodes_policy(),
         mirror_pods_policy(install),

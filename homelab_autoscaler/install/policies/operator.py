@@ -30,6 +30,7 @@ from homelab_autoscaler.install.policies.builder import (
 )
 from homelab_autoscaler.install.roles import AUTOSCALER, AUTOSCALER_STATUS, MANAGER, InstallNamespaces
 from homelab_autoscaler.reclaim.config_map import CONFIG_MAP_PREFIX
+from homelab_autoscaler.saved.entry import NAME_PREFIX
 
 FIELDS_POLICY: Final = f"{MANAGER}-operator-fields"
 NAMES_POLICY: Final = f"{MANAGER}-operator-names"
@@ -125,8 +126,10 @@ def names_policy(install: InstallNamespaces) -> Policy:
             ),
             require(
                 f"request.resource.resource != 'configmaps' || ({operator}"
-                f" ? variables.name.startsWith('{CONFIG_MAP_PREFIX}') : variables.name == '{AUTOSCALER_STATUS}')",
-                "the operator can write only the agents' ConfigMaps, and Cluster Autoscaler only its status",
+                f" ? variables.name.startsWith(request.namespace == '{install.manager}' ? '{NAME_PREFIX}'"
+                f" : '{CONFIG_MAP_PREFIX}') : variables.name == '{AUTOSCALER_STATUS}')",
+                "the operator can write only the agents' ConfigMaps and saved settings, and Cluster Autoscaler only "
+                "its status",
             ),
         ],
     )

@@ -50,7 +50,8 @@ _JSON_STRING: Final = r'"([^"\\]|\\.)*"'
 _FORCED_AT: Final = rf'"forcedAt"\s*:\s*({_JSON_STRING})?'
 _FLAT_OBJECT: Final = rf'\{{({_JSON_STRING}|[^{{}}"])*\}}'
 _KNOWN_REQUESTS: Final = (
-    rf'^\{{("adopted":true,?)?("claim":{_JSON_STRING},?)?("claimExpiresAt":{_JSON_STRING},?)?'
+    rf'^\{{("adopted":true,?)?("auto":{_FLAT_OBJECT},?)?'
+    rf'("claim":{_JSON_STRING},?)?("claimExpiresAt":{_JSON_STRING},?)?'
     rf'("off":{_FLAT_OBJECT},?)?("on":{_FLAT_OBJECT},?)?("paused":true,?)?'
     rf'("retryAfterClaim":{_JSON_STRING},?)?("scripts":\{{("\w{{4,}}":{_FLAT_OBJECT},?)*\}},?)?("untested":true,?)?'
 )
@@ -76,7 +77,7 @@ def _requests_policy(conditions: dict[str, str]) -> Policy:
 
     CEL cannot parse JSON, so the policy searches the text. Quotes are escaped in a string, which thus imitates no key.
     """
-    slots, key = Node.resource, StoredRequests.annotation
+    slots, key, saved = Node.resource, StoredRequests.annotation, names.ANNOTATION_SAVED
 
     def sets_no(flag: str) -> str:
         pattern = rf'"{flag}"\s*:\s*true'
@@ -97,6 +98,8 @@ def _requests_policy(conditions: dict[str, str]) -> Policy:
             "after": metadata_map("object", "annotations"),
             "old": f"'{key}' in variables.before ? string(variables.before['{key}']) : ''",
             "new": f"'{key}' in variables.after ? string(variables.after['{key}']) : ''",
+            "isRestored": f"'{saved}' in variables.before && "
+            f"string(variables.before['{saved}']).startsWith(object.metadata.uid + '/')",
             "isAuthor": f"oldObject == null || {_may('update', slots, _NAME)} || {_may('create', slots)}",
         },
         validations=[
@@ -128,6 +131,12 @@ def _requests_policy(conditions: dict[str, str]) -> Policy:
                 f"variables.isAuthor || variables.new.findAll({off!r}) == variables.old.findAll({off!r}) || "
                 f"{_may(KEEP_OFF, slots, _NAME)}",
                 f"you are not allowed to set or replace the mode off. {_grant_hint(KEEP_OFF, slots, 'admin')}",
+            ),
+            require(
+                f"variables.isAuthor || variables.new == variables.old || variables.isRestored || "
+                f"{_may(KEEP_OFF, slots, _NAME)}",
+                "you are not allowed to change the mode yet, because the operator may have to restore the mode off of "
+                "this new or replaced slot. Try again when the operator is running",
             ),
         ],
     )

@@ -77,6 +77,7 @@ class SlotObjects:
         awaits_probe: `status.probe` is not the latest result of this process, for example after a restart.
         dependent_names: The other slots that list this slot in `spec.dependsOn`.
         clock_jump: The latest large jump of the cluster's clock that this process has seen.
+        restore_freeze: Applies while a saved setting may be missing from the slot, its pool or its schedule.
     """
 
     slot: Node
@@ -93,6 +94,7 @@ class SlotObjects:
     awaits_probe: bool = False
     dependent_names: tuple[str, ...] = ()
     clock_jump: ClockJump | None = None
+    restore_freeze: ActiveFreeze | None = None
 
     # The slot, its claims and its pool
 
@@ -156,7 +158,8 @@ class SlotObjects:
         """The freeze that forbids powering, draining and cordoning the machine, or None."""
         if self.group is None:
             return GROUP_MISSING
-        return find_active_freeze(self.group, self.now) or self.machine_freeze or self.clock_freeze
+        pool_freeze = find_active_freeze(self.group, self.now)
+        return pool_freeze or self.machine_freeze or self.restore_freeze or self.clock_freeze
 
     @cached_property
     def machine_freeze(self) -> ActiveFreeze | None:
@@ -167,6 +170,11 @@ class SlotObjects:
     def has_unreadable_record(self) -> bool:
         """Whether the machine's state is unknown, so that the controllers must store nothing about it."""
         return self.machine_freeze is not None and self.machine_freeze.cause is FreezeCause.RECORD_UNREADABLE
+
+    @property
+    def awaits_restore(self) -> bool:
+        """Whether the operator is about to restore the saved settings of the slot, its pool or its schedule."""
+        return self.restore_freeze is not None and self.restore_freeze.cause is FreezeCause.RESTORING
 
     @cached_property
     def clock_freeze(self) -> ActiveFreeze | None:

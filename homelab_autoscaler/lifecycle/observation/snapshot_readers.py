@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.observation.heartbeat import HeartbeatTracker
     from homelab_autoscaler.lifecycle.observation.identity import IdentityChecker
     from homelab_autoscaler.runtime import Cache, Client, Clock, Lister
+    from homelab_autoscaler.saved.keeper import SettingsKeeper
 
 
 INDEX_SLOT: Final = "slot"
@@ -142,8 +143,9 @@ class CachedSnapshotReader:
         identity_checker: IdentityChecker,
         *,
         probed_slots: ProbedSlots | None = None,
+        saved: SettingsKeeper | None = None,
     ) -> None:
-        self._probed_slots = probed_slots
+        self._probed_slots, self._saved = probed_slots, saved
         self.identity_checker = identity_checker
         self._slots = cache.lister(Node)
         self._groups = cache.lister(Group)
@@ -164,9 +166,11 @@ class CachedSnapshotReader:
         claims = claims_of(slot, self._claims.by_index(INDEX_SLOT, f"{namespace}/{name}"))
         claim = find_responsible_claim(claims)
         node = node_for_claim(slot, claim, self._nodes.get(recorded_node_name(claim, slot)))
+        group = _unless_deleted(self._groups.get(slot.group, namespace)) if slot.group else None
+        schedules = tuple(self._schedules.by_index(INDEX_SCHEDULED_SLOT, f"{namespace}/{name}"))
         return SlotSnapshot(
             slot=slot,
-            group=_unless_deleted(self._groups.get(slot.group, namespace)) if slot.group else None,
+            group=group,
             claims=claims,
             reclaim=self._reclaims.get(name, namespace),
             node=node,
@@ -176,7 +180,8 @@ class CachedSnapshotReader:
             clock_jump=last_jump(self._clock),
             power_off_wait=self._power_off_wait,
             identity=self.identity_checker.check(slot, node),
-            schedules=tuple(self._schedules.by_index(INDEX_SCHEDULED_SLOT, f"{namespace}/{name}")),
+            schedules=schedules,
+            restore_freeze=self._saved.find_freeze(slot, group, *schedules) if self._saved else None,
             awaits_probe=_awaits_probe(slot, self._probed_slots),
             dependent_names=find_dependents(slot, self._slots.by_index(INDEX_HOST, f"{namespace}/{name}")),
             read_related=partial(self.read, namespace),
@@ -193,6 +198,7 @@ class UncachedSnapshotReader:
         power_off_wait: The settle time after a shutdown Job, in seconds.
         identity_checker: Checks the machine's identity. It needs all slots and Nodes, so it may use caches.
         probed_slots: The results of this process. With None, the stored `status.probe` is trusted.
+        saved: Knows whether saved settings are missing. With None, the objects count as complete.
         cached_slots: Saves listing all slots to find the dependents. The operator starts only slots in its cache.
     """
 
@@ -205,9 +211,10 @@ class UncachedSnapshotReader:
         identity_checker: IdentityChecker,
         *,
         probed_slots: ProbedSlots | None = None,
+        saved: SettingsKeeper | None = None,
         cached_slots: Lister[Node] | None = None,
     ) -> None:
-        self._probed_slots = probed_slots
+        self._probed_slots, self._saved = probed_slots, saved
         self._client, self._cached_slots = client, cached_slots
         self.identity_checker = identity_checker
         self._heartbeats = heartbeats
@@ -228,9 +235,10 @@ class UncachedSnapshotReader:
         node = node_for_claim(slot, claim, node)
         jobs = list_slot_jobs(self._client, slot, recorded_job_names(slot, claims))
         schedules = tuple(self._list_schedules(slot))
+        group = _unless_deleted(get_or_none(self._client, Group, slot.group, namespace))
         return SlotSnapshot(
             slot=slot,
-            group=_unless_deleted(get_or_none(self._client, Group, slot.group, namespace)),
+            group=group,
             claims=claims,
             node=node,
             jobs=tuple(jobs),
@@ -242,6 +250,7 @@ class UncachedSnapshotReader:
             identity=self.identity_checker.check(slot, node),
             schedules=schedules,
             awaits_probe=_awaits_probe(slot, self._probed_slots),
+            restore_freeze=self._saved.find_freeze(slot, group, *schedules) if self._saved else None,
             dependent_names=self._find_dependents(slot),
             read_related=partial(self.read, namespace),
         )

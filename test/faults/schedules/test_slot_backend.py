@@ -10,6 +10,7 @@ import pytest
 from virtual.cluster import run_sync
 from virtual.request_hooks import RequestHook
 
+from homelab_api import names
 from homelab_api.core import CoreNode, Lease
 from homelab_api.fivespot.v1beta1 import FINALIZER, ScheduledMachine
 from homelab_api.meta import format_time
@@ -160,7 +161,7 @@ def test_concurrently_added_finalizer_is_kept(cluster):
     cluster.apply_schedule()
     cluster.run(30)
     assert hook.triggered
-    assert sorted(cluster.scheduled_machine().metadata.finalizers) == sorted([foreign_finalizer, FINALIZER])
+    assert set(cluster.scheduled_machine().metadata.finalizers) == {foreign_finalizer, FINALIZER, names.FINALIZER_SAVE}
 
 
 def test_operator_waits_while_five_spot_controller_leads_then_takes_over(workstation):

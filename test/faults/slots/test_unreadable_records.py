@@ -1,6 +1,7 @@
 """A record that is damaged, or from a newer format, causes no power action and is never overwritten."""
 
 import json
+from unittest.mock import ANY
 
 import pytest
 from virtual.queries import is_off_and_idle
@@ -34,7 +35,7 @@ def assert_frozen_for(cluster, seconds, key):
     cluster.restart()
     cluster.run(seconds)
     assert cluster.commands() == commands
-    assert cluster.slot().metadata.annotations == stored
+    assert cluster.slot().metadata.annotations == stored | {names.ANNOTATION_SAVED: ANY}
     assert cluster.slot().status.display_status is DisplayStatus.PROBLEM
     assert key in cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN).message
 

@@ -25,6 +25,8 @@ from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.reclaim.agent_config import config_map_name
 from homelab_autoscaler.runtime import MergePatch, NotFoundError, StrategicMergePatch
 from homelab_autoscaler.runtime.recorder.model import CoreEvent
+from homelab_autoscaler.saved.marker import marker_for
+from homelab_autoscaler.slot.freeze import Freeze
 from kube_sandbox.apiserver import Fault
 from kube_sandbox.net import free_port
 
@@ -137,6 +139,21 @@ def exercise_shipped_schedules(installed, pool):
         )
     (ready,) = installed.client.get(PrometheusSpotSchedule, PROVIDER, POOLS_NAMESPACE).status.conditions
     assert ready.reason == "QueryFailed"  # The server of the flag was queried.
+
+
+def exercise_saved_freeze(installed, pool):
+    """Set, change and remove a freeze, so that its ConfigMap is created, patched and deleted."""
+    for value in ("2001-01-01T00:00:00Z", "2002-01-01T00:00:00Z", None):
+        patch = MergePatch({"metadata": {"annotations": {Freeze.annotation: value}}})
+        group = installed.client.patch(Group, "pool", POOLS_NAMESPACE, patch)
+        marker = marker_for(group, group.metadata.annotations)
+        pool.until(
+            "the freeze is saved",
+            lambda marker=marker: (
+                installed.client.get(Group, "pool", POOLS_NAMESPACE).metadata.annotations[names.ANNOTATION_SAVED]
+                == marker
+            ),
+        )
 
 
 def exercise_reclaim(installed, pool, machine, node):
@@ -261,6 +278,7 @@ def test_manager_needs_exactly_the_permissions_in_its_roles(inspected):
         inspected.client.delete(Node, machine, POOLS_NAMESPACE)
         pool.until("the reclaim ended with its slot", lambda: is_missing(inspected.client, NodeReclaim, machine))
         exercise_wake_on_demand(inspected, pool)
+        exercise_saved_freeze(inspected, pool)
     # Reject a streaming list, as older servers do. This is the only way to exercise `list` on Nodes.
     inspected.add_fault(Fault(kind="error", code=422, verb="watch", resource="/nodes", user=MANAGER_USER, count=1))
     # With a new CA and a new host name, both certificates are reissued and overwrite the old ones.

@@ -9,6 +9,7 @@ from environments.machines import GROUP, Machine
 from environments.power import PowerEndpoint
 from homelab_api import names
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
+from homelab_autoscaler.saved.entry import NAME_PREFIX
 from homelab_simulation.demo import pool as demo
 from homelab_simulation.demo.summary import PowerCommand
 from homelab_simulation.machines.machine import MANUAL_SENDER
@@ -21,6 +22,7 @@ GROUPS, SLOTS, CLAIMS, RECLAIMS = (
 JOBS = f"/apis/batch/v1/namespaces/{POOLS_NAMESPACE}/jobs"
 SCHEDULES = f"/apis/{_SCHEDULE_API}/namespaces/{POOLS_NAMESPACE}/scheduledmachines"
 SECRETS = f"/api/v1/namespaces/{POOLS_NAMESPACE}/secrets"
+_OPERATOR_CONFIG_MAPS = f"/api/v1/namespaces/{names.DEFAULT_NAMESPACE}/configmaps"
 # This runs in the operator's image, which has Python but no curl.
 _SCRIPT = """\
 import json, os, sys, time, urllib.request as web
@@ -168,5 +170,8 @@ class E2EPool:
         for path in (GROUPS, SLOTS, SCHEDULES, CLAIMS, RECLAIMS):
             self._cluster.delete(path)
             self._cluster.until(f"{path} is empty", lambda path=path: not self._cluster.items(path))
+        for name in (obj["metadata"]["name"] for obj in self._cluster.items(_OPERATOR_CONFIG_MAPS)):
+            if name.startswith(NAME_PREFIX):  # The next scenario uses the same names.
+                self._cluster.delete(f"{_OPERATOR_CONFIG_MAPS}/{name}")
         for name in self._secrets:
             self._cluster.delete(f"{SECRETS}/{name}")

@@ -58,7 +58,8 @@ class InProcessManager:
         self.manager.client.transport = self.injector
         # The provider's view of the pool, without the gRPC server.
         self._provider_pool = PoolState(self.manager.client, self.manager.cache, SystemClock(), settings, namespace)
-        setup_controllers(self.manager, settings, ControllerOptions(namespace=namespace, **controller_options))
+        controller_options |= {"namespace": namespace, "own_namespace": namespace}
+        setup_controllers(self.manager, settings, ControllerOptions(**controller_options))
         self.stop = StopSignal()
         self.failure: BaseException | None = None
         self._killed = threading.Event()

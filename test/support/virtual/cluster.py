@@ -193,6 +193,7 @@ class VirtualCluster:
         self.prober = FakeProber(self.room, self.time.now)
         self.assembly = ControllerOptions(
             namespace=NAMESPACE,
+            own_namespace=NAMESPACE,
             jobs=JobOptions(driver_image=lambda: "manager"),
             allow_control_plane=True,
             ups_reader=self.ups,
@@ -276,7 +277,7 @@ class VirtualCluster:
         store = self.plane.server.store
         changed = asyncio.Event()
         leadership = FakeLeadership("other", 1, self.time.now(), lease_uid="another-lease")
-        options = replace(self.assembly, namespace=namespace)
+        options = replace(self.assembly, namespace=namespace, own_namespace=namespace)
         other = VirtualOperator(
             store, self._client(_OPERATOR, clock), clock, self.settings, options, leadership, self.reported
         )

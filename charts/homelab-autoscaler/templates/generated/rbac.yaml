@@ -99,6 +99,16 @@ rules:
       - pods
     verbs:
       - patch
+  - apiGroups:
+      - ''
+    resources:
+      - configmaps
+    verbs:
+      - create
+      - delete
+      - get
+      - list
+      - patch
 {{- end }}
 {{- if .Values.rbac.create }}
 ---
@@ -1033,8 +1043,8 @@ spec:
     - expression: 'request.resource.resource != ''leases'' || variables.name == (request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'' ? ''homelab-autoscaler'' : ''homelab-cluster-autoscaler'')'
       message: 'the operator and Cluster Autoscaler can create only their own leader election Lease'
       reason: Forbidden
-    - expression: 'request.resource.resource != ''configmaps'' || (request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'' ? variables.name.startsWith(''reclaim-agent-'') : variables.name == ''cluster-autoscaler-status'')'
-      message: 'the operator can write only the agents'' ConfigMaps, and Cluster Autoscaler only its status'
+    - expression: 'request.resource.resource != ''configmaps'' || (request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'' ? variables.name.startsWith(request.namespace == ''{{ .Release.Namespace }}'' ? ''homelab-saved-'' : ''reclaim-agent-'') : variables.name == ''cluster-autoscaler-status'')'
+      message: 'the operator can write only the agents'' ConfigMaps and saved settings, and Cluster Autoscaler only its status'
       reason: Forbidden
   variables:
     - expression: 'dyn(object != null ? object : oldObject)'
@@ -1480,7 +1490,7 @@ spec:
     - expression: 'variables.isAuthor || dyn(object.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && has(object.spec) == has(oldObject.spec) && (!has(object.spec) || object.spec == oldObject.spec) && (variables.before == variables.after ? [] : variables.after.filter(key, !(key in variables.before) || variables.before[key] != variables.after[key]) + variables.before.filter(key, !(key in variables.after))).all(key, key == ''infra.homecluster.dev/requests'')'
       message: 'you are not allowed to change this slot, except its annotation infra.homecluster.dev/requests. Grant the RBAC verb "update" on "nodes", for example with the ClusterRole homelab-autoscaler-admin'
       reason: Forbidden
-    - expression: 'variables.new == variables.old || !variables.new.matches(''\\\\u00[4-7]'') && (variables.isAuthor || variables.new.substring(size(variables.new.find(''^\\{("adopted":true,?)?("claim":"([^"\\\\]|\\\\.)*",?)?("claimExpiresAt":"([^"\\\\]|\\\\.)*",?)?("off":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("on":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("paused":true,?)?("retryAfterClaim":"([^"\\\\]|\\\\.)*",?)?("scripts":\\{("\\w{4,}":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)*\\},?)?("untested":true,?)?''))) in ['''', ''}'', variables.old.substring(size(variables.old.find(''^\\{("adopted":true,?)?("claim":"([^"\\\\]|\\\\.)*",?)?("claimExpiresAt":"([^"\\\\]|\\\\.)*",?)?("off":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("on":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("paused":true,?)?("retryAfterClaim":"([^"\\\\]|\\\\.)*",?)?("scripts":\\{("\\w{4,}":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)*\\},?)?("untested":true,?)?'')))])'
+    - expression: 'variables.new == variables.old || !variables.new.matches(''\\\\u00[4-7]'') && (variables.isAuthor || variables.new.substring(size(variables.new.find(''^\\{("adopted":true,?)?("auto":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("claim":"([^"\\\\]|\\\\.)*",?)?("claimExpiresAt":"([^"\\\\]|\\\\.)*",?)?("off":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("on":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("paused":true,?)?("retryAfterClaim":"([^"\\\\]|\\\\.)*",?)?("scripts":\\{("\\w{4,}":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)*\\},?)?("untested":true,?)?''))) in ['''', ''}'', variables.old.substring(size(variables.old.find(''^\\{("adopted":true,?)?("auto":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("claim":"([^"\\\\]|\\\\.)*",?)?("claimExpiresAt":"([^"\\\\]|\\\\.)*",?)?("off":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("on":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("paused":true,?)?("retryAfterClaim":"([^"\\\\]|\\\\.)*",?)?("scripts":\\{("\\w{4,}":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)*\\},?)?("untested":true,?)?'')))])'
       message: 'you are not allowed to write the annotation infra.homecluster.dev/requests in this format. Use `homelab-autoscaler on`'
       reason: Forbidden
     - expression: 'oldObject == null || (!variables.new.matches(''"adopted"\\s*:\\s*true'') || variables.old.matches(''"adopted"\\s*:\\s*true''))'
@@ -1495,6 +1505,9 @@ spec:
     - expression: 'variables.isAuthor || variables.new.findAll(''"off"\\s*:\\s*\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\}|"paused"\\s*:\\s*true'') == variables.old.findAll(''"off"\\s*:\\s*\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\}|"paused"\\s*:\\s*true'') || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object != null ? object : oldObject).metadata.name).check(''keep-off'').allowed()'
       message: 'you are not allowed to set or replace the mode off. Grant the RBAC verb "keep-off" on "nodes", for example with the ClusterRole homelab-autoscaler-admin'
       reason: Forbidden
+    - expression: 'variables.isAuthor || variables.new == variables.old || variables.isRestored || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object != null ? object : oldObject).metadata.name).check(''keep-off'').allowed()'
+      message: 'you are not allowed to change the mode yet, because the operator may have to restore the mode off of this new or replaced slot. Try again when the operator is running'
+      reason: Forbidden
   variables:
     - expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
       name: before
@@ -1504,6 +1517,8 @@ spec:
       name: old
     - expression: '''infra.homecluster.dev/requests'' in variables.after ? string(variables.after[''infra.homecluster.dev/requests'']) : '''''
       name: new
+    - expression: '''infra.homecluster.dev/saved'' in variables.before && string(variables.before[''infra.homecluster.dev/saved'']).startsWith(object.metadata.uid + ''/'')'
+      name: isRestored
     - expression: 'oldObject == null || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object != null ? object : oldObject).metadata.name).check(''update'').allowed() || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).check(''create'').allowed()'
       name: isAuthor
 ---
@@ -1595,6 +1610,46 @@ spec:
       name: nodeTaintsBefore
     - expression: 'variables.nodeTaints.filter(taint, (taint.key in [''node-role.kubernetes.io/control-plane'', ''node-role.kubernetes.io/master'', ''node-role.kubernetes.io/controlplane'', ''node-role.kubernetes.io/etcd'', ''node-role.kubernetes.io/arbiter'', ''etcd.k3s.cattle.io/node-name'', ''etcd.rke2.cattle.io/node-name'', ''node-role.kubernetes.io/controller'', ''node.kubernetes.io/microk8s-controlplane''] || (taint.key + ''='' + (has(taint.value) && taint.value != null ? taint.value : '''')) in [''k8sd.io/role=control-plane'', ''kubernetes.io/role=master'', ''node.k0sproject.io/role=control-plane'', ''node.kubernetes.io/controller=true''] || taint.key.matches(''^(([^/]*[.])?(kubernetes[.]io|k8s[.]io|infra[.]homecluster[.]dev|homelab-autoscaler[.]dev|5spot[.]finos[.]org)/.*|ToBeDeletedByClusterAutoscaler|DeletionCandidateOfClusterAutoscaler)$'') && !taint.key.matches(''^(node-role[.]kubernetes[.]io/.*|node[.]kubernetes[.]io/role)$'')) && !(taint in variables.nodeTaintsBefore)).map(taint, taint.key)'
       name: nodeTaintsRejected
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-saved-settings
+spec:
+  failurePolicy: Fail
+  matchConditions:
+    - expression: '!(request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'')'
+      name: not-the-manager
+    - expression: 'request.namespace == ''{{ .Release.Namespace }}'' && [object, oldObject].exists(obj, obj != null && has(obj.metadata.name) && obj.metadata.name.startsWith(''homelab-saved-''))'
+      name: is-saved-setting
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - ''
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+          - DELETE
+        resources:
+          - configmaps
+        scope: '*'
+  validations:
+    - expression: 'request.operation == ''DELETE'' || oldObject != null && has(oldObject.metadata.deletionTimestamp) && has(object.data) == has(oldObject.data) && (!has(object.data) || object.data == oldObject.data) && dyn(object.metadata).all(key, key in [''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata))'
+      message: 'only the operator can write the ConfigMaps homelab-saved-*. Use `homelab-autoscaler off`, `on`, `auto` or `freeze`'
+      reason: Forbidden
+    - expression: 'request.operation != ''DELETE'' || has(namespaceObject.metadata.deletionTimestamp) || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').check(''keep-off'').allowed()'
+      message: 'you are not allowed to delete a saved setting, which could be the mode off. Ask a user who has the RBAC verb "keep-off" on "nodes" in all namespaces'
+      reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -1795,6 +1850,63 @@ spec:
       name: before
     - expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
       name: after
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-unsaved-settings
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - infra.homecluster.dev
+        apiVersions:
+          - '*'
+        operations:
+          - UPDATE
+        resources:
+          - nodes
+        scope: '*'
+      - apiGroups:
+          - infra.homecluster.dev
+        apiVersions:
+          - '*'
+        operations:
+          - UPDATE
+        resources:
+          - groups
+        scope: '*'
+      - apiGroups:
+          - '5spot.finos.org'
+        apiVersions:
+          - '*'
+        operations:
+          - UPDATE
+        resources:
+          - scheduledmachines
+        scope: '*'
+  validations:
+    - expression: '''infra.homecluster.dev/saved'' in variables.after || !(''infra.homecluster.dev/saved'' in variables.before) || variables.before[''infra.homecluster.dev/saved''] == object.metadata.uid + ''/'' + variables.value || size(variables.value) > 32768'
+      message: 'this would drop a mode, freeze or override that the operator has not saved yet. Try again when the operator is running, or use `kubectl apply`'
+      reason: Forbidden
+  variables:
+    - expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
+      name: before
+    - expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
+      name: after
+    - expression: '{''nodes'': ''infra.homecluster.dev/requests'', ''groups'': ''infra.homecluster.dev/freeze'', ''scheduledmachines'': ''5spot.finos.org/override''}[request.resource.resource]'
+      name: key
+    - expression: 'variables.key in variables.before ? string(variables.before[variables.key]) : '''''
+      name: value
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -2151,6 +2263,20 @@ metadata:
     {{- with include "homelab-autoscaler.labels" . | fromYaml }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+  name: homelab-autoscaler-saved-settings
+spec:
+  policyName: homelab-autoscaler-saved-settings
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   name: homelab-autoscaler-schedule-reclaims
 spec:
   policyName: homelab-autoscaler-schedule-reclaims
@@ -2182,6 +2308,20 @@ metadata:
   name: homelab-autoscaler-slot-annotations
 spec:
   policyName: homelab-autoscaler-slot-annotations
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-unsaved-settings
+spec:
+  policyName: homelab-autoscaler-unsaved-settings
   validationActions:
     - Deny
 ---

@@ -2,6 +2,7 @@
 
 from capi.scenarios import CAPI_SCENARIOS
 
+from harness.scenarios.gitops import GITOPS_SCENARIOS
 from harness.scenarios.idle import IDLE_SCENARIOS
 from harness.scenarios.in_use import IN_USE_SCENARIOS
 from harness.scenarios.lifecycle import LIFECYCLE_SCENARIOS
@@ -21,6 +22,7 @@ from harness.scenarios.wake_on_demand import WAKE_SCENARIOS
 FEATURES = {
     "lifecycle": LIFECYCLE_SCENARIOS,
     "requests": REQUEST_SCENARIOS,
+    "gitops": GITOPS_SCENARIOS,
     "drivers": DRIVER_SCENARIOS,
     "sleep": SLEEP_SCENARIOS,
     "schedules": SCHEDULE_SCENARIOS,
