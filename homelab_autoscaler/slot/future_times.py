@@ -13,8 +13,15 @@ TOLERANCE: Final = timedelta(minutes=5)
 """The clocks of a cluster differ slightly, and a smaller error delays a timer only by that much."""
 SETTLE_TIME: Final = timedelta(minutes=2)
 """How long a clock has to run steadily before the operator acts on it."""
-_NOT_EVENTS: Final = frozenset({"until", "startup_until", "deadline_at", "claim_expires_at", "energy", "probe"})
-"""The fields that hold an end, or whose times have their own rules. The time of a probe identifies a boot."""
+NOT_EVENTS: Final = frozenset(
+    {
+        *("until", "startup_until", "deadline_at", "claim_expires_at"),  # Ends, which are in the future anyway.
+        "time_added",  # A copy from the Node, which the operator would write again.
+        "energy",  # It corrects itself.
+        "probe",  # Its time identifies a boot.
+    }
+)
+"""The fields whose times are never moved."""
 
 
 def is_far_ahead(at: datetime | None, now: datetime) -> bool:
@@ -61,4 +68,4 @@ def rewound(value: Any, plan: Mapping[datetime, datetime]) -> Any:
 
 
 def _event_fields(obj: object) -> dict[str, Any]:
-    return {name: value for name, value in vars(obj).items() if name not in _NOT_EVENTS}
+    return {name: value for name, value in vars(obj).items() if name not in NOT_EVENTS}

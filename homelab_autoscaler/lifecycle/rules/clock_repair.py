@@ -32,7 +32,7 @@ def restarted_waits(snapshot: SlotSnapshot, settings: Settings) -> dict[str, str
     jump, slot = snapshot.clock_jump, snapshot.slot
     if jump is None:
         return {}
-    changes: dict[str, str] = {}
+    changes: dict[str, str | None] = {}
     boot, command = Boot.read(slot), PowerOffCommand.read(slot)
     if jump.skipped_since(boot.since) and replace(snapshot, now=jump.before).kept_on_until:
         changes |= replace(boot, since=jump.after).changes_to(slot)
@@ -55,7 +55,7 @@ def rewound_annotations(
 ) -> dict[str, str | None]:
     """Return the annotations whose events the plan moves, or that have an end which the operator set too far ahead."""
     now = snapshot.now.replace(microsecond=0)
-    changes: dict[str, str] = {}
+    changes: dict[str, str | None] = {}
     for record in _read_records(snapshot.slot):
         if (corrected := _corrected(record, plan, now, settings)) != record:
             changes |= corrected.changes_to(snapshot.slot)
@@ -91,7 +91,8 @@ def _corrected(record: Record, plan: Mapping[datetime, datetime], now: datetime,
     moved: Record = rewound(record, plan)
     match record, moved:
         case ActivityRecord(), ActivityRecord() if moved != record:
-            return record.without_answer()  # An old answer must not look recent.
+            # An old answer must not look recent, and its Job must not be read again.
+            return replace(record.without_answer(), job_uid=record.job_uid)
         case Boot(startup_at=old_start, startup_until=until), Boot(startup_at=start) if old_start and until and start:
             return replace(moved, startup_until=until - (old_start - start))
         case _, StoredRequests():
