@@ -80,6 +80,7 @@ test-all: ## Run all suites that need no container engine (needs root and microm
 	$(MAKE) --no-print-directory parallel-checks SAMPLE= PARTNERS=partners SCENARIOS='cluster and not kubelet' \
 		CHECKS="test-cluster test-partners test-security test-argocd test-home-assistant test-chart test-runtime \
 		test-monitoring test-web-ui test-kinds test-scheduler fuzz" || failed=1; \
+	$(MAKE) --no-print-directory test-upgrade || failed=1; \
 	$(MAKE) --no-print-directory bench BRIEF=1 ARGS= || failed=1; \
 	exit $$failed
 
@@ -228,6 +229,13 @@ test-chart: real-server helm $(INSTALLED)-chart
 		-k 'not $(if $(SAMPLE),test_a_release,test_a_release_adopts) and not test_health_checks'
 	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(CHART_TESTS) test/chart -k 'test_a_release or test_health_checks' \
 		$(if $(SAMPLE),-m 'chart and not exhaustive')
+
+# Upgrade from each earlier release with Helm (needs micromamba and the full Git history).
+# With RECORD=FORMAT, write the objects that the release with this format stores to test/upgrade/stored/ instead.
+.PHONY: test-upgrade
+test-upgrade: real-server helm
+	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} PATH="$(HELM)/bin:$$PATH" PYTHONPATH=test/support \
+		$(BIN)/python -m $(if $(RECORD),upgrades.record $(RECORD),pytest -m upgrade test/upgrade $(ARGS))
 
 ARGOCD := $(abspath $(VENV))/argocd
 

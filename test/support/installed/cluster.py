@@ -27,6 +27,8 @@ from kube_sandbox.net import free_port
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from kube_sandbox.cluster.companions import Companion
+
 ROOT = Path(__file__).parents[3]
 PATH = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
 OPERATOR_NAMESPACE = InstallNamespaces().manager
@@ -102,8 +104,11 @@ class InstalledCluster(HarnessCluster):
     is available.
     """
 
-    def __init__(self, folder: Path, *, inspected: bool = False) -> None:
-        super().__init__(folder, ApiServerOptions(rbac=True), embedded=inspected)
+    program: tuple[str, ...] = (sys.executable, "-m", "homelab_autoscaler.cli")
+    """The command line that `manager` starts the operator with."""
+
+    def __init__(self, folder: Path, *, inspected: bool = False, companions: tuple[Companion, ...] = ()) -> None:
+        super().__init__(folder, ApiServerOptions(rbac=True), embedded=inspected, companions=companions)
         self.webhook_port, self.grpc_port, self.health_port = (free_port() for _ in range(3))
         self._inspected = inspected
         self.decisions: list[AuthorizationDecision] = []
@@ -234,9 +239,7 @@ class InstalledCluster(HarnessCluster):
             "POD_NAMESPACE": OPERATOR_NAMESPACE,
             "NODE_NAME": "elsewhere",
         }
-        process = subprocess.Popen(
-            [sys.executable, "-m", "homelab_autoscaler.cli", *arguments], stdout=log, stderr=log, env=environment
-        )
+        process = subprocess.Popen([*self.program, *arguments], stdout=log, stderr=log, env=environment)
         try:
             self._pool.until("the manager is ready", lambda: self._is_ready(process))
             yield process

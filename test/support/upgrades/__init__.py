@@ -1,0 +1,1 @@
+"""Runs an earlier release with every kind of stored state, and upgrades it to the working tree."""
