@@ -6,8 +6,6 @@ from typing import TYPE_CHECKING
 from homelab_api.core import CoreNode, Job
 from homelab_api.partial import UNKNOWN_NAME
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason
-from homelab_autoscaler.claim.deadlines import is_past_deadline
-from homelab_autoscaler.claim.stored_requests import is_recorded
 from homelab_autoscaler.controllers.claim.active import reconcile_active
 from homelab_autoscaler.controllers.claim.cleanup import (
     delete_claim,
@@ -44,8 +42,6 @@ class ClaimReconciler:
             return Result(requeue_after=deps.settings.idle_resync)  # A condition of the slot reports the problem.
         if snapshot is not None and (snapshot.awaits_probe or snapshot.awaits_restore):
             return Result(requeue_after=deps.settings.requeue_delay)
-        if snapshot is not None and _would_fail_unrecorded(snapshot, claim):
-            return Result(requeue_after=deps.settings.requeue_delay)
         if _must_be_left_alone(snapshot, claim):
             requeue_at = None  # An event on the object and a condition of the slot report the problem.
         elif snapshot is None or not claims_of(snapshot.slot, [claim]):
@@ -79,13 +75,6 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         .complete(ErrorReporter(deps, ClaimReconciler(deps), find_slot))
     )
     requeue_on_clock_jump(manager, deps.cached.claims, controller.enqueue)
-
-
-def _would_fail_unrecorded(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
-    """Return whether the claim has missed its deadline before the slot controller could store its *on*."""
-    on, slot = snapshot.stored_requests.on, snapshot.slot
-    sets_on = on is not None and on.applied.endswith(claim.uid)
-    return sets_on and is_past_deadline(claim, snapshot.now) and not is_recorded(slot, claim)
 
 
 def _must_be_left_alone(snapshot: SlotSnapshot | None, claim: NodeClaim) -> bool:
