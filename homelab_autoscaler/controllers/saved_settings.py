@@ -32,7 +32,9 @@ class WithSavedSettings:
         obj = self._objects.get(request.name, request.namespace)
         if obj is None or not _is_saved_now(obj):
             return self._inner.reconcile(request)
-        if self._deps.saved.sync(obj):
+        # An empty pool must not keep a user from uninstalling the operator.
+        is_empty_pool = isinstance(obj, Group) and not self._deps.cached.slots_of_pool(obj.namespace, obj.name)
+        if self._deps.saved.sync(obj, needs_finalizer=not is_empty_pool):
             return Result()
         result, interval = self._inner.reconcile(request), self._deps.settings.retry_interval
         if self._deps.saved.find_freeze(obj):  # No watch event shows that a user has deleted an unusable ConfigMap.

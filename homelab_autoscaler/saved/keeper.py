@@ -25,15 +25,16 @@ class SettingsKeeper:
     def __init__(self, client: Client, clock: Clock, store: Store) -> None:
         self._client, self._clock, self.store = client, clock, store
 
-    def sync(self, obj: KubeObject) -> bool:
+    def sync(self, obj: KubeObject, *, needs_finalizer: bool = True) -> bool:
         """Save or restore the object's setting, and add or remove its finalizer. Return whether it was patched."""
         if obj.deleting and names.FINALIZER_SAVE not in obj.metadata.finalizers:
             return False
+        needs_finalizer = needs_finalizer and not obj.deleting
         if is_in_other_format(obj):
-            return obj.deleting and self._patch(obj, None)
+            return obj.deleting and self._patch(obj, None, has_finalizer=False)
         try:
             self.store.load()
-            return not self._is_up_to_date(obj) and self._patch(obj, self._save(obj))
+            return self._patch(obj, self._save(obj), has_finalizer=needs_finalizer)
         except ApiError as error:
             if error.is_persistent and is_restored(obj) and not obj.deleting:
                 return False  # The setting must take effect even if it cannot be saved. The denial is reported.
@@ -59,17 +60,8 @@ class SettingsKeeper:
         )
         return ActiveFreeze(FreezeCause.SAVED_SETTINGS_UNREADABLE, message)
 
-    def _is_up_to_date(self, obj: KubeObject) -> bool:
-        subject, values = Subject.of(obj), own_values(obj)
-        return (
-            not obj.deleting
-            and names.FINALIZER_SAVE in obj.metadata.finalizers
-            and obj.metadata.annotations.get(names.ANNOTATION_SAVED) == marker_for(obj, values)
-            and self.store.known(subject) == (Entry(subject, values) if values else None)
-        )
-
     def _save(self, obj: KubeObject) -> Entry | Unusable | None:
-        """Store the values that the object should have."""
+        """Store the values that the object should have. No request is sent if they are known to be stored."""
         subject, now = Subject.of(obj), self._clock.now().replace(microsecond=0)
 
         def change(entry: Entry | None) -> Entry | None:
@@ -80,12 +72,15 @@ class SettingsKeeper:
                 values = combine(obj, saved, now)
             return Entry(subject, values, now if obj.deleting else None) if values else None
 
+        known = self.store.known(subject)
+        if is_restored(obj) and not obj.deleting and known == change(None):
+            return known
         return self.store.update(subject, change)
 
-    def _patch(self, obj: KubeObject, entry: Entry | Unusable | None) -> bool:
+    def _patch(self, obj: KubeObject, entry: Entry | Unusable | None, *, has_finalizer: bool) -> bool:
         """Make the object match what was stored. Return whether that has changed it."""
         finalizers = obj.metadata.finalizers
-        if obj.deleting:
+        if not has_finalizer:
             finalizers = [name for name in finalizers if name != names.FINALIZER_SAVE]
         elif names.FINALIZER_SAVE not in finalizers:
             finalizers = [*finalizers, names.FINALIZER_SAVE]

@@ -116,6 +116,9 @@ def test_a_release_powers_machines_rolls_back_and_blocks_unsafe_uninstall(helm, 
             pool.until("the taint warning is cleared", lambda: not unknown_taints(world))
             pool.delete_slot(machine)
             pool.until("the slot is deleted", lambda: pool.slot_or_none(machine) is None)
+            pool.until(
+                "the pool is empty", lambda: not world.client.get(Group, "pool", pool.namespace).metadata.finalizers
+            )
             assert world.commands(machine) == ["on"]
         assert "forbidden" not in world.log().lower()
 

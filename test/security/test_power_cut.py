@@ -26,6 +26,7 @@ def add_pool(cluster, pool, group, machines):
     slots = [cluster.add_machine(pool, f"{group}-{number}") for number in range(machines)]
     for slot in slots:
         pool.client.patch(Node, slot, pool.namespace, MergePatch({"metadata": {"labels": {names.LABEL_GROUP: group}}}))
+    pool.until("the slots have a phase", lambda: all(pool.slot(slot).status.phase for slot in slots))
     return slots
 
 

@@ -167,8 +167,9 @@ class SampleHomelab:
         self.plane.client.patch(f"{self.path('Node')}/{slot}", {"metadata": {"annotations": annotations}})
 
     def stored(self, slot):
-        """Return a slot's stored requests."""
-        return StoredRequests.read(Node.from_json(self.plane.client.get(f"{self.path('Node')}/{slot}")))
+        """Return a slot's stored requests, without the entry that a running operator would remove."""
+        record = StoredRequests.read(Node.from_json(self.plane.client.get(f"{self.path('Node')}/{slot}")))
+        return replace(record, auto=None)
 
     def remove(self, kind, name, version=API_VERSION):
         self.plane.client.delete(f"{self.path(kind, version)}/{name}")

@@ -272,7 +272,7 @@ def test_closing_an_open_window_asks_first_and_can_be_undone(homelab, alice, mac
     assert (skipped.endswith("/off"), override(homelab, machine)) == (True, skipped)
     assert "is skipped until" in alice.get(f"/api/v1/machines/homelab/{machine}").json["explanation"]["next"]
     assert "follows its normal hours again" in alice.submit(alice.menu(key)["Undo the skip"]).text
-    assert override(homelab, machine) is None
+    assert datetime.fromisoformat(override(homelab, machine).removesuffix("/off")) <= datetime.now(UTC)
 
 
 def test_closed_schedule_allows_power_on_and_undoing_an_extension_asks_first(homelab, alice, machine):

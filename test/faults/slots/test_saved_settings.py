@@ -391,6 +391,14 @@ def test_entry_is_deleted_a_day_after_its_object(cluster, has_finalizer):
     assert not saved(cluster)
 
 
+def test_frozen_pool_without_slots_has_no_finalizer_that_blocks_an_uninstall(cluster):
+    run(cluster, "freeze pool --for 1h")
+    prune(cluster, cluster.slot())
+    assert pool(cluster).metadata.finalizers == []
+    recreate(cluster, pool(cluster))
+    assert cluster.condition(pool(cluster), "Frozen").status == "True"
+
+
 def test_idle_operator_writes_nothing_while_settings_are_saved(cluster):
     run(cluster, "off m")
     run(cluster, "freeze pool --for 1h")

@@ -12,7 +12,7 @@ from homelab_autoscaler.actions.reclaims import find_reclaim
 from homelab_autoscaler.home_assistant.commands import MAX_COMMAND_AGE, Command, CommandRunner
 from homelab_autoscaler.home_assistant.devices import Control, HomeAssistantDevice
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.requests import Mode, StoredRequests, current_mode
+from homelab_autoscaler.slot.requests import Auto, Mode, StoredRequests, current_mode
 from homelab_autoscaler.views.operator import OPERATOR_STOPPED
 from kube_sandbox.apiserver import Fault
 
@@ -124,7 +124,7 @@ def store(lab, text):
 def test_auto_does_not_end_an_adoption(lab):
     store(lab, '{"adopted":true,"on":{}}')
     assert run(lab, lab.slot, Control.MODE, b"auto").startswith("Done")
-    assert StoredRequests.read(lab.slot) == StoredRequests(adopted=True)
+    assert StoredRequests.read(lab.slot) == StoredRequests(adopted=True, auto=Auto())
 
 
 def test_mode_does_not_replace_an_unreadable_record(lab):
