@@ -96,15 +96,15 @@ def parse_entry(config_map: ConfigMap) -> Entry | Unusable:
     data, damaged = config_map.data, Unusable("is damaged")
     try:
         subject = Subject(_KINDS_BY_NOUN[data["kind"]], data["namespace"], data["name"])
-        entry = Entry(subject, orjson.loads(data["annotations"]), read_time(data["deletedAt"]))
+        values, deleted_at = orjson.loads(data["annotations"]), read_time(data["deletedAt"])
     except KeyError, ValueError:
         return damaged
     keys = SAVED_KINDS[subject.kind].annotations
     is_valid = (
         subject.config_map_name == config_map.name
-        and (entry.deleted_at or not data["deletedAt"])
-        and isinstance(entry.values, dict)
-        and entry.values
-        and all(key in keys and isinstance(text, str) for key, text in entry.values.items())
+        and (deleted_at or not data["deletedAt"])
+        and isinstance(values, dict)
+        and values
+        and all(key in keys and isinstance(text, str) for key, text in values.items())
     )
-    return entry if is_valid else damaged
+    return Entry(subject, values, deleted_at) if is_valid else damaged

@@ -78,7 +78,7 @@ def _sync_saved_settings(deps: ControllerDependencies, snapshot: SlotSnapshot) -
     freeze = deps.saved.find_freeze(snapshot.slot, snapshot.group, *snapshot.schedules)
     if was_patched or snapshot.awaits_restore or freeze != snapshot.restore_freeze:
         return stop_and_requeue(deps, snapshot)
-    return StepResult(freeze and deps.after_retry_interval(snapshot.now))  # The ConfigMaps are not watched.
+    return StepResult(deps.after_retry_interval(snapshot.now) if freeze else None)  # The ConfigMaps are not watched.
 
 
 def _observe(steps: Steps) -> bool:
