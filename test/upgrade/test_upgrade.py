@@ -3,6 +3,7 @@
 from itertools import groupby
 
 import pytest
+from installed.cluster import WEBHOOK
 from upgrades.cluster import UpgradeCluster
 from upgrades.lab import Lab
 from upgrades.releases import COMMITS
@@ -32,8 +33,11 @@ def installation(cluster):
 
 
 def secrets(cluster):
-    found = (obj for obj in cluster.objects("secrets") if not obj["type"].startswith("helm.sh/"))
-    return {(obj["metadata"]["namespace"], obj["metadata"]["name"]): obj.get("data") for obj in found}
+    """Return the entries of all Secrets, except the webhook's certificate, which the operator may renew at any time."""
+    found = cluster.objects("secrets")
+    entries = {(obj["metadata"]["name"], key): value for obj in found for key, value in obj.get("data", {}).items()}
+    renewed = {(WEBHOOK, "tls.crt"), (WEBHOOK, "tls.key")}
+    return {entry: value for entry, value in entries.items() if entry not in renewed and "helm" not in entry[0]}
 
 
 def nodes(cluster):
@@ -72,7 +76,7 @@ def test_upgrade_keeps_all_stored_state_and_causes_no_power_command(cluster, sub
     with subtests.test("no machine gets a command"):
         assert lab.new_commands() == {}
     with subtests.test("Secrets are unchanged"):
-        assert secrets_before.items() <= secrets(cluster).items()
+        assert [entry for entry, _ in secrets_before.items() - secrets(cluster).items()] == []
     with subtests.test("Nodes are neither deleted nor cordoned nor uncordoned"):
         assert {name: node for name, node in nodes(cluster).items() if name in nodes_before} == nodes_before
     with subtests.test("all records are readable"):

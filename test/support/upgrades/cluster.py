@@ -182,10 +182,11 @@ class UpgradeCluster(HelmCluster):
         assert done.returncode == 0, f"{' '.join(arguments)}: {done.stdout}{done.stderr}"
         return done.stdout
 
-    def start_cli(self, *arguments: str) -> subprocess.Popen[bytes]:
+    def start_cli(self, *arguments: str) -> subprocess.Popen[str]:
         """Start the release's CLI with an open stdin, which is closed when the cluster stops."""
         command = [self.release.program, *arguments]
-        process = subprocess.Popen(command, cwd=self._folder, env=self._environment(), stdin=subprocess.PIPE)
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+        process = subprocess.Popen(command, cwd=self._folder, env=self._environment(), text=True, **pipes)
         return self._stack.enter_context(process)
 
     def _run(self, command: list[str | Path], stdin: str = "") -> subprocess.CompletedProcess[str]:

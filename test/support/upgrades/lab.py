@@ -1,6 +1,7 @@
 """What a user does and sees in the cluster, in the words of whichever release is installed."""
 
 import json
+import re
 import time
 import uuid
 from collections import defaultdict
@@ -8,6 +9,7 @@ from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
 from harness.pool import PollInterval
+from http_helpers import fetch_response
 
 from homelab_api import names
 from homelab_api.core import Secret
@@ -125,8 +127,19 @@ class Lab:
         self.cluster.cli(self.command_name(mode), *arguments)
 
     def status(self) -> dict[str, JsonObject]:
-        """Return the CLI's report on each machine."""
-        return {entry["name"]: entry for entry in json.loads(self.cluster.cli("status", "-o", "json"))["machines"]}
+        """Return each machine's entry in `status`, with the further fields that `dashboard` serves."""
+        details = {entry["name"]: entry for entry in self._read_dashboard()["machines"]}
+        rows = json.loads(self.cluster.cli("status", "-o", "json"))["machines"]
+        return {row["name"]: details[row["name"]] | row for row in rows}
+
+    def _read_dashboard(self) -> JsonObject:
+        process = self.cluster.start_cli("dashboard", "--address=127.0.0.1:0")
+        try:
+            port, secret = re.search(r":(\d+)/dashboard\?secret=(\S+)", process.stdout.readline()).groups()
+            response = fetch_response(int(port), "/api/v1/pool", {"Authorization": f"Bearer {secret}"})
+        finally:
+            process.terminate()
+        return json.loads(response.body)
 
     def mode(self, machine: str) -> tuple[str, str | None]:
         """Return the machine's mode after the upgrade, and its end."""

@@ -128,7 +128,7 @@ def window_skipped_by_deleting_the_claim(lab):
     lab.cluster.client.delete(NodeClaim, lab.slot(machine).status.claim, POOLS_NAMESPACE)
     lab.until_off(machine)
     yield
-    assert lab.end in lab.cluster.cli("schedule", machine, "-o", "json")
+    assert f"skipped until {lab.end}" in lab.after[machine]["message"]
 
 
 def window_skipped(lab):
@@ -136,7 +136,7 @@ def window_skipped(lab):
     lab.cluster.cli("schedule", machine, "--skip")
     lab.until_off(machine)
     yield
-    assert lab.after[machine]["schedule"]["changesAt"] == lab.before[machine]["schedule"]["changesAt"]
+    assert f"skipped until {lab.end}" in lab.after[machine]["message"]
     lab.cluster.cli("schedule", machine, "--follow")
     lab.expect(machine, "on")
 
@@ -224,12 +224,8 @@ def power_button(lab):
     lab.until_on(machine)
     yield
     assert lab.mode(machine) == ("auto", None)
-    assert [*lab.requests(machine).values()] == [_end_before_upgrade(lab, machine)]
-
-
-def _end_before_upgrade(lab, machine):
-    report = lab.before[machine]
-    return report["requests"][0]["until"] if "requests" in report else report["claim"]["expiresAt"]
+    (end,) = lab.requests(machine).values()
+    assert f"until {end}" in lab.before[machine]["message"]
 
 
 def reclaim(lab):
@@ -352,7 +348,7 @@ def host_with_dependent(lab):
     guest = lab.add_running("dependent", dependsOn=[host])
     yield
     assert (lab.mode(host), lab.mode(guest)) == (("auto", None), ("on", None))
-    assert [request["until"] for request in lab.after[host]["requests"]] == [None]
+    assert lab.requests(host) == {"Dependency": None}
 
 
 def _run_pod(lab, machine):
@@ -383,7 +379,7 @@ def idle_timeout(lab):
     machine = _wake_for_pod(lab, "on-demand-idle", "2h")
     lab.cluster.client.delete(Pod, machine, _WORKLOADS)
     yield
-    assert lab.before[machine]["idle"]
+    assert lab.before[machine]["idle"]["releaseAt"]
     assert lab.after[machine]["idle"] == lab.before[machine]["idle"]
 
 
@@ -393,7 +389,7 @@ def maintenance_wake(lab):
     lab.until_on(machine)
     yield
     assert lab.mode(machine) == ("auto", None)
-    assert lab.requests(machine) == {"Maintenance": _end_before_upgrade(lab, machine)}
+    assert lab.requests(machine) == {"Maintenance": lab.before[machine]["maintenance"]["endsAt"]}
 
 
 def maintenance_later(lab):
@@ -401,7 +397,7 @@ def maintenance_later(lab):
     lab.set_mode("auto", machine)
     lab.until_off(machine)
     yield
-    assert lab.before[machine]["maintenance"]
+    assert lab.before[machine]["maintenance"]["nextAt"]
     assert lab.after[machine]["maintenance"] == lab.before[machine]["maintenance"]
 
 
