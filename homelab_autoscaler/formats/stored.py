@@ -46,7 +46,8 @@ def annotations_of(obj: JsonObject) -> dict[str, str]:
 def with_annotations(obj: JsonObject, changes: Mapping[str, str | None]) -> JsonObject:
     """Return a copy of the object with these annotations. None removes one."""
     merged = {key: text for key, text in {**annotations_of(obj), **changes}.items() if text is not None}
-    return obj if merged == annotations_of(obj) else obj | {"metadata": obj["metadata"] | {"annotations": merged}}
+    metadata = {key: value for key, value in obj["metadata"].items() if key != "annotations"}
+    return obj | {"metadata": metadata | ({"annotations": merged} if merged else {})}
 
 
 def read_record(obj: JsonObject, key: str) -> JsonObject:
