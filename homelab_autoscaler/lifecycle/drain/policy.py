@@ -95,8 +95,8 @@ def pods_to_wait_for(snapshot: SlotSnapshot, pods: Sequence[Pod]) -> list[Pod]:
 
 
 def protects_pod_data(snapshot: SlotSnapshot) -> bool:
-    """Return whether pods with data in an `emptyDir` stay, because no person or power cut has ordered the drain."""
-    return snapshot.needs_drain and not (snapshot.is_kept_from_pods or snapshot.boot.is_owners)
+    """Return whether pods with data in an `emptyDir` stay. Only a forced shutdown or a reclaim may delete it."""
+    return snapshot.needs_drain and not (snapshot.is_forced_off or snapshot.boot.is_owners)
 
 
 def is_ignored_replacement(snapshot: SlotSnapshot, pod: Pod) -> bool:

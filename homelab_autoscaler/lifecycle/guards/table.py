@@ -109,7 +109,7 @@ GUARDS: Final = (
           use.in_use, WAITS, IGNORED),
     Guard("A pod mounts a share of the machine",
           use.mounted, WAITS, Result.WAITS_FOR_SHED_NODES),
-    Guard("A pod cannot be evicted. Except after `off`, this includes a pod with data in an `emptyDir`",
+    Guard("A pod cannot be evicted, or has data in an `emptyDir`",
           None, Result.WAITS_FOR_DRAIN, Result.DELETES_POD),
     Guard("Many machines of the pool stopped responding together. This row also applies after too many recent or "
           "failed shutdowns, and if the machine restarted immediately after each of its last two shutdowns",

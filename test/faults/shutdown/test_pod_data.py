@@ -1,4 +1,4 @@
-"""A pod with data in an `emptyDir` keeps its machine on, until a user accepts the loss or orders the power-off."""
+"""A pod with data in an `emptyDir` keeps its machine on, until a user accepts the loss or forces the power-off."""
 
 from datetime import timedelta
 
@@ -6,6 +6,7 @@ import pytest
 from virtual.cluster import NAMESPACE
 from virtual.pending_pods import create_pod_with_empty_dir
 from virtual.queries import job_commands
+from virtual.ups import LOW_BATTERY, UPS_SPEC
 
 from homelab_api import names
 from homelab_api.core import Pod
@@ -81,8 +82,20 @@ def test_wake_on_demand_keeps_the_claim_and_evicts_nothing(cluster):
     assert (workloads(cluster), cluster.node().spec.unschedulable) == (["grafana", "web"], False)
 
 
-@pytest.mark.exhaustive
-def test_mode_off_evicts_the_pod(cluster):
+@pytest.mark.slow
+def test_mode_off_deletes_the_data_only_with_force(cluster):
     run_past_request(cluster)
     modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None)
+    cluster.run(400)
+    assert (workloads(cluster), job_commands(cluster)) == (["grafana"], ["on"])
+    assert REASON in cluster.condition(cluster.slot(), "Ready").message
+    modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
+    wait_until_off(cluster)
+
+
+@pytest.mark.exhaustive
+def test_power_cut_does_not_wait_for_the_data(cluster):
+    cluster.apply_group(ups=UPS_SPEC)
+    run_past_request(cluster)
+    cluster.ups.report(LOW_BATTERY)
     wait_until_off(cluster)
