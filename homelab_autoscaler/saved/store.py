@@ -66,7 +66,8 @@ class Store:
         if stored and entry:
             patch_metadata(self._client, stored, {}, data=entry.to_data())
         elif stored:
-            self._client.delete(ConfigMap, name, self.namespace, resource_version=stored.metadata.resource_version)
+            version = stored.metadata.resource_version
+            self._client.delete(ConfigMap, name, self.namespace, uid=stored.uid, resource_version=version)
         elif entry:
             metadata = {"name": name, "annotations": {names.ANNOTATION_FORMAT: str(FORMAT)}}
             self._client.create_json(ConfigMap, {"metadata": metadata, "data": entry.to_data()}, self.namespace)

@@ -351,9 +351,7 @@ def is_by_operator(change: ObjectChange, state: ReplayState) -> bool:
 def _track_user_requests(change: ObjectChange, state: ReplayState) -> None:
     if change.kind == "claim":
         _track_users_claim(change, state)
-    elif change.kind == "slot" and change.after is None:
-        state.user_requests.pop(change.name, None)
-    elif change.kind == "slot":
+    elif change.kind == "slot" and not _is_pruned_or_replaced(change):  # Neither of these ends a request.
         before, after = (annotations(body).get(StoredRequests.annotation) for body in (change.before, change.after))
         if before != after and state.author(change):
             state.user_requests[change.name].on_operator_write(read_record(change.after))
@@ -363,6 +361,11 @@ def _track_user_requests(change: ObjectChange, state: ReplayState) -> None:
     for slot, user in state.user_requests.items():
         if ON in user.ends and (reclaims(slot, state) or has_pending_request(slot, state)):
             user.in_doubt.add(ON)
+
+
+def _is_pruned_or_replaced(change: ObjectChange) -> bool:
+    had_marker, has_marker = (names.ANNOTATION_SAVED in annotations(body) for body in (change.before, change.after))
+    return change.after is None or (had_marker and not has_marker)
 
 
 def _track_users_claim(change: ObjectChange, state: ReplayState) -> None:
