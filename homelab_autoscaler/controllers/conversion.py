@@ -37,8 +37,8 @@ def convert_group(deps: Dependencies, group: Group) -> None:
 def convert_machine(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     """Convert the slot, its claims and its schedules.
 
-    The conversion of the slot's status reads its old annotations, which read the old claims. So they are written in
-    that order.
+    It writes the slot's status, then its annotations, then the claims. Each write removes data that a repetition of
+    the previous one would need.
 
     Raises:
         ApiError: A request failed, or an object has changed since it was read.

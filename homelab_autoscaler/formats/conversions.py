@@ -1,4 +1,4 @@
-"""The table of conversions, and the format of a stored object."""
+"""The table of conversions, and the functions that apply those that an object needs."""
 
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class Conversion(NamedTuple):
-    """The pure functions from one format to the next. Each must accept its own result, and any part of it."""
+    """The pure functions from one format to the next. Each must also accept partly converted objects."""
 
     machine: Callable[[StoredMachine, datetime], StoredMachine]
     group: Callable[[JsonObject, Sequence[JsonObject]], JsonObject]

@@ -50,7 +50,7 @@ class Record:
     """A JSON object in an annotation. Each key is the camelCase name of a field, and defaults are left out.
 
     Unknown keys, which a newer version may have added, are ignored and kept. Any other problem makes the record
-    *damaged*. It then reads as absent, and is never overwritten.
+    *damaged*. It then reads as absent, and `changes` never overwrites it.
     """
 
     __pydantic_config__ = ConfigDict(alias_generator=to_camel)

@@ -9,13 +9,12 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.meta import abbreviate
 from homelab_autoscaler.formats.version import (
-    EARLIER_OPERATOR_KEYS,
     FORMAT,
     find_damaged_key,
     has_earlier_records,
     stored_format,
 )
-from homelab_autoscaler.slot.record import record_types, removal_fix
+from homelab_autoscaler.slot.record import operator_only_annotations, record_types, removal_fix
 
 if TYPE_CHECKING:
     from homelab_api.meta import KubeObject
@@ -31,8 +30,8 @@ def why_format_unreadable(obj: KubeObject) -> str:
             f"this version reads only formats up to {FORMAT}. Upgrade the operator and the CLI"
         )
     if key := find_damaged_key(obj):
-        record = record_types().get(key)
-        fix = record.fix(obj) if record else removal_fix(obj, key, is_editable=key not in EARLIER_OPERATOR_KEYS)
+        record = None if has_earlier_records(obj) else record_types().get(key)  # Commands cannot change such a slot.
+        fix = record.fix(obj) if record else removal_fix(obj, key, is_editable=key not in operator_only_annotations())
         return _describe(obj, key, fix)
     if has_earlier_records(obj):
         return (

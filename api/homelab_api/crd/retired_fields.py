@@ -43,6 +43,6 @@ def add_retired_fields(kind: str, properties: JsonObject) -> None:
         if field.instead:
             rule = {
                 "rule": f"!has(self.{name}) || has(oldSelf.{name}) && self.{name} == oldSelf.{name}",
-                "message": f"spec.{name} has no effect any more: remove it, and {field.instead} instead",
+                "message": f"spec.{name} is retired and cannot be set: remove it, and {field.instead} instead",
             }
             section["x-kubernetes-validations"] = [*section.get("x-kubernetes-validations", ()), rule]

@@ -813,7 +813,8 @@ spec:
                 remove it from one of the two lists'
               fieldPath: .nodeTaints
             - rule: '!has(self.bootSpacing) || has(oldSelf.bootSpacing) && self.bootSpacing == oldSelf.bootSpacing'
-              message: 'spec.bootSpacing has no effect any more: remove it, and set spec.circuit on the slots instead'
+              message: 'spec.bootSpacing is retired and cannot be set: remove it, and set spec.circuit on the slots
+                instead'
             default: {}
           status:
             type: object

@@ -5790,8 +5790,8 @@ spec:
               message: 'allowControlPlane needs a Kubernetes node: remove it from a slot that has a probe'
               fieldPath: .allowControlPlane
             - rule: '!has(self.paused) || has(oldSelf.paused) && self.paused == oldSelf.paused'
-              message: 'spec.paused has no effect any more: remove it, and run `homelab-autoscaler off` or `freeze`
-                instead'
+              message: 'spec.paused is retired and cannot be set: remove it, and run `homelab-autoscaler off` or
+                `freeze` instead'
           status:
             type: object
             description: Observed state of a slot. Only `probe` chooses an operation. A test lists the readers of

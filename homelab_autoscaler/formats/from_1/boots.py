@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
+from homelab_autoscaler.formats.from_1.claims import is_deleted
 from homelab_autoscaler.formats.from_1.records import (
     PREFIX,
     PendingShutdown,
@@ -63,8 +64,8 @@ class _OldBoot:
             # The Node may still report the boot that the last shutdown has ended.
             is_stopping = self.shutdown.node_at_power_off != ""
             return known | startup | ({"id": self._boot_id, "since": time_text(self._since)} if is_stopping else {})
-        is_owners = record.state == "OnByOwner"
-        manual = {"manual": is_owners or record.state == "OnByUser", "hasOwner": is_owners or record.had_owner}
+        is_by_owner = record.state == "OnByOwner"
+        manual = {"manual": is_by_owner or record.state == "OnByUser", "hasOwner": is_by_owner or record.had_owner}
         return known | manual | {"id": self._boot_id, "since": time_text(self._since)}
 
     def command(self) -> JsonObject:
@@ -109,14 +110,14 @@ class _OldBoot:
         status = self._claim.get("status", {})
         if self.power_on.state != "OnByOperator" or not self.pending_shutdown() or status.get("readyAt"):
             return False
-        has_shutdown = any(at >= self._since for at in self.shutdown.recent_shutdown_times) and not self._is_live
-        return not has_shutdown and (bool(status.get("jobName")) or not self._current_boot_id)
+        has_shutdown = any(at >= self._since for at in self.shutdown.recent_shutdown_times)
+        if has_shutdown and not self._is_claim_booting:
+            return False
+        return bool(status.get("jobName")) or not self._current_boot_id
 
     @property
-    def _is_live(self) -> bool:
-        return self._claim.get("status", {}).get("phase") in {"pending", "booting"} and (
-            "deletionTimestamp" not in self._claim["metadata"]
-        )
+    def _is_claim_booting(self) -> bool:
+        return self._claim.get("status", {}).get("phase") in {"pending", "booting"} and not is_deleted(self._claim)
 
     @property
     def _boot_id(self) -> str:

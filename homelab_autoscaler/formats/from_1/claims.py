@@ -1,5 +1,6 @@
 """Converts claims. In format 1, a claim was the request itself. In format 2, it serves the slot's requests."""
 
+from datetime import datetime
 from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.formats.from_1.records import PREFIX
@@ -12,6 +13,7 @@ INIT_REQUESTER: Final = "homelab-autoscaler init"
 """The `spec.requestedBy` of the Manual claim that kept a machine on until its power test passed."""
 _REQUEST_ID: Final = f"{PREFIX}request-id"
 _HANDOVER_FROM: Final = f"{PREFIX}handover-from"
+_OUTSIDE_WINDOW: Final = "5spot.finos.org/outside-window"
 FORCE_DRAIN: Final = f"{PREFIX}force-drain"
 _REMOVED_KEYS: Final = (
     _REQUEST_ID,
@@ -19,7 +21,7 @@ _REMOVED_KEYS: Final = (
     FORCE_DRAIN,
     f"{PREFIX}pool-claim",
     f"{PREFIX}restored-after-test",
-    "5spot.finos.org/outside-window",
+    _OUTSIDE_WINDOW,
 )
 
 
@@ -54,7 +56,18 @@ def is_from_user(claim: JsonObject) -> bool:
     return call_of(claim) == "Manual" and not awaits_power_test(claim)
 
 
-def convert_claim(claim: JsonObject) -> JsonObject:
+def earliest(*times: str | None) -> str | None:
+    """Return the earliest of the times that are set, or None."""
+    return min(filter(None, times), key=datetime.fromisoformat, default=None)
+
+
+def end_of(claim: JsonObject, window_end: str | None) -> str | None:
+    """Return when a user's claim ends. In format 1, a closing window ended it too, unless it was exempt."""
+    is_exempt = annotations_of(claim).get(_OUTSIDE_WINDOW) == "true" or not is_in_format_1(claim)
+    return earliest(claim["spec"].get("expiresAt"), None if is_exempt else window_end)
+
+
+def convert_claim(claim: JsonObject, window_end: str | None) -> JsonObject:
     """Return the claim in format 2.
 
     A user's claim gets no `create-id`, so it counts as applied with kubectl, and its expiry can still be changed.
@@ -65,8 +78,8 @@ def convert_claim(claim: JsonObject) -> JsonObject:
         f"{PREFIX}create-id": None if is_from_user(claim) else old.get(_REQUEST_ID),
         f"{PREFIX}replaces": old.get(_HANDOVER_FROM),
     }
-    claim = with_annotations(claim, changes | {key: text for key, text in renamed.items() if text})
-    if call_of(claim) == "Manual":
-        return claim
-    # The CRD now rejects this field. Such a request ends at a time that follows from the boot.
-    return claim | {"spec": {key: value for key, value in claim["spec"].items() if key != "expiresAt"}}
+    # The CRD now allows an expiry only for a user's claim. The end of any other request follows from the boot.
+    spec = {key: value for key, value in claim["spec"].items() if key != "expiresAt"}
+    if is_from_user(claim) and (end := end_of(claim, window_end if is_live(claim) else None)):
+        spec["expiresAt"] = end
+    return with_annotations(claim, changes | {key: text for key, text in renamed.items() if text}) | {"spec": spec}

@@ -14,7 +14,7 @@ _FORMER_DEFAULTS: Final = {
     "Machine": ("keep-on", "keep-off", "keep_off_hours", "reclaim_config"),
     "Pool": ("freeze_config", "last_command"),
 }
-"""By device model. Version 0.5.0 also offered those by default that are not in `REMOVED_COMPONENTS`."""
+"""By device model, the entities that version 0.4.0 or 0.5.0 offered by default, and that this version may not."""
 
 
 def may_have_old_entities(owner: bytes, stored_format: bytes) -> bool:

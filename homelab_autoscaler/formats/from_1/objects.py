@@ -9,10 +9,11 @@ from typing import TYPE_CHECKING
 
 from homelab_api.meta import parse_duration
 from homelab_autoscaler.formats.from_1.boots import boot_changes
-from homelab_autoscaler.formats.from_1.claims import convert_claim, is_live
-from homelab_autoscaler.formats.from_1.facts import fact_changes
-from homelab_autoscaler.formats.from_1.records import PREFIX, REMOVED_KEYS, time_of
+from homelab_autoscaler.formats.from_1.claims import convert_claim
+from homelab_autoscaler.formats.from_1.machine_records import record_changes
+from homelab_autoscaler.formats.from_1.records import PREFIX, REMOVED_KEYS
 from homelab_autoscaler.formats.from_1.requests import request_changes
+from homelab_autoscaler.formats.from_1.schedules import convert_skip, window_end
 from homelab_autoscaler.formats.from_1.status import convert_status
 from homelab_autoscaler.formats.stored import record_text, with_annotations
 
@@ -30,24 +31,13 @@ def convert_machine(machine: StoredMachine, now: datetime) -> StoredMachine:
     Raises:
         DamagedRecordError: One of the slot's records is invalid.
     """
-    changes = request_changes(machine, now) | boot_changes(machine) | fact_changes(machine.slot)
-    is_requested = any(map(is_live, machine.claims))
+    changes = request_changes(machine, now) | boot_changes(machine) | record_changes(machine.slot)
     return replace(
         machine,
         slot=with_annotations(convert_status(machine.slot), dict.fromkeys(REMOVED_KEYS) | changes),
-        claims=[convert_claim(convert_status(claim)) for claim in machine.claims],
-        schedules=[_convert_skip(schedule, now, is_requested=is_requested) for schedule in machine.schedules],
+        claims=[convert_claim(convert_status(claim), window_end(machine)) for claim in machine.claims],
+        schedules=[convert_skip(schedule, machine) for schedule in machine.schedules],
     )
-
-
-def _convert_skip(schedule: JsonObject, now: datetime, *, is_requested: bool) -> JsonObject:
-    """Turn a skipped window into an override. An override also ends other requests, so a machine in use gets none."""
-    status = dict(schedule.get("status", {}))
-    until = time_of(status.pop("skipUntil", None))
-    if until is None:
-        return schedule
-    override = {"5spot.finos.org/override": f"{schedule['status']['skipUntil']}/off"}
-    return with_annotations(schedule, override if now < until and not is_requested else {}) | {"status": status}
 
 
 def convert_group(group: JsonObject, slots: Sequence[JsonObject]) -> JsonObject:

@@ -93,10 +93,10 @@ class ShedClaim(OldRecord):
     """A claim that a power cut has ended, and that is created again afterwards."""
 
     name = "shed-claim"
-    claim_uid: str
     call: str
     expires_at: Time | None
     requested_by: str | None = None
+    outside_window: StrictBool = False
 
 
 class PowerOnRecord(OldRecord):
@@ -249,3 +249,8 @@ def was_run_by_format_2(slot: JsonObject) -> bool:
         PREFIX + name in annotations_of(slot) for name in ("boot", "power-off-command", "shutdown-progress")
     )
     return has_record or "kept" in read_record(slot, f"{PREFIX}power-devices")
+
+
+def was_last_run_by_format_1(slot: JsonObject) -> bool:
+    """Return whether version 0.4.0 has written the records that look the same in both formats."""
+    return PowerOnRecord.read(slot) is not None and not was_run_by_format_2(slot)

@@ -13,8 +13,10 @@ from homelab_autoscaler.formats.from_1.records import (
     StandingRequest,
     time_of,
     time_text,
+    was_last_run_by_format_1,
     was_run_by_format_2,
 )
+from homelab_autoscaler.formats.from_1.schedules import is_closed, window_end
 from homelab_autoscaler.formats.stored import annotations_of, read_record, record_text, without_empty
 
 if TYPE_CHECKING:
@@ -33,22 +35,24 @@ def request_changes(machine: StoredMachine, now: datetime) -> dict[str, str | No
     """Return the new values of the annotations `requests` and `power-test`."""
     slot, converted = machine.slot, {"paused": machine.slot["spec"].get("paused")}
     if not was_run_by_format_2(slot):
-        converted |= _from_power_test(slot) | _from_shed_claim(slot) | _from_standing_request(machine)
-        converted |= _from_claims(machine) | _from_keep_off(machine, now)
+        converted |= _from_power_test(slot) | _from_shed_claim(machine) | _from_standing_request(machine)
+        converted |= _from_claims(machine)
+        converted = _with_keep_off(converted, machine, now)
     existing = read_record(slot, _REQUESTS)
-    # A mode in the new record is the later command. Of the old ones, *off* overrules *on*.
-    replaced = {"on", "off"} if existing.keys() & {"on", "off"} else {"on"} if "off" in converted else set()
-    record = {key: value for key, value in without_empty(converted).items() if key not in replaced} | existing
+    dropped_modes = {"on", "off"} if existing.keys() & {"on", "off"} else set()  # A user has set the mode since.
+    record = {key: value for key, value in without_empty(converted).items() if key not in dropped_modes} | existing
     return ({} if record == existing else {_REQUESTS: record_text(record)}) | _power_test_changes(slot, now)
 
 
-def _from_keep_off(machine: StoredMachine, now: datetime) -> JsonObject:
+def _with_keep_off(record: JsonObject, machine: StoredMachine, now: datetime) -> JsonObject:
+    """Add *off*, which overrules *on*. An ended one is kept too, because the clock may be ahead."""
     keep_off = KeepOff.read(machine.slot)
-    if keep_off is None or (keep_off.until and keep_off.until <= now):
-        return {}
-    # Without *off*, a forced shutdown continues as an ordinary one, because format 2 cannot store that.
+    if keep_off is None or ("on" in record and keep_off.until and keep_off.until <= now):
+        return record
+    # Format 2 stores a forced shutdown only as part of *off*. Any other continues as an ordinary one.
     is_forced = any(claims.FORCE_DRAIN in annotations_of(claim) and _is_stopping(claim) for claim in machine.claims)
-    return {"off": without_empty(keep_off.stored() | {"forcedAt": time_text(now) if is_forced else None})}
+    off = keep_off.stored() | {"forcedAt": time_text(now) if is_forced else None}
+    return record | {"on": None, "off": without_empty(off)}
 
 
 def _is_stopping(claim: JsonObject) -> bool:
@@ -76,8 +80,9 @@ def _has_failed(claim: JsonObject) -> bool:
 def _from_claim(machine: StoredMachine, claim: JsonObject) -> JsonObject:
     spec, key = claim["spec"], _claim_key(machine, claim)
     if claims.is_from_user(claim):
-        on = without_empty({"until": spec.get("expiresAt"), "by": spec.get("requestedBy"), "applied": key})
-        return {"on": on, "claim": key, "claimExpiresAt": spec.get("expiresAt")}
+        until = claims.end_of(claim, window_end(machine))
+        on = without_empty({"until": until, "by": spec.get("requestedBy"), "applied": key})
+        return {"on": on, "claim": key, "claimExpiresAt": until if claims.is_live(claim) else spec.get("expiresAt")}
     if claims.awaits_power_test(claim):
         return {"untested": True, "claim": key}
     if claims.call_of(claim) == "Adopt":
@@ -105,15 +110,18 @@ def _from_standing_request(machine: StoredMachine) -> JsonObject:
     return request if annotations_of(claim).get(f"{PREFIX}end-reason") in _TEMPORARY_ENDS else {}
 
 
-def _from_shed_claim(slot: JsonObject) -> JsonObject:
-    shed = ShedClaim.read(slot)
+def _from_shed_claim(machine: StoredMachine) -> JsonObject:
+    shed = ShedClaim.read(machine.slot)
     if shed is None:
         return {}
     if shed.call == "Adopt":
         return {"adopted": True}
     if shed.requested_by == claims.INIT_REQUESTER and shed.expires_at is None:
         return {"untested": True}
-    return {"on": without_empty({"until": time_text(shed.expires_at), "by": shed.requested_by})}
+    if is_closed(machine) and not shed.outside_window:
+        return {}
+    until = claims.earliest(time_text(shed.expires_at), None if shed.outside_window else window_end(machine))
+    return {"on": without_empty({"until": until, "by": shed.requested_by})}
 
 
 def _from_power_test(slot: JsonObject) -> JsonObject:
@@ -131,8 +139,7 @@ def _power_test_changes(slot: JsonObject, now: datetime) -> dict[str, str | None
     if test.keys() & {"untested", "previousClaimSource"}:
         ended = {"until": time_text(now), "wasRunning": True, "startedBy": test.get("startedBy")}
         return {_POWER_TEST: record_text(ended)}
-    is_in_format_1 = PowerOnRecord.read(slot) is not None and not was_run_by_format_2(slot)
-    return {_POWER_TEST: None} if is_in_format_1 else {}
+    return {_POWER_TEST: None} if was_last_run_by_format_1(slot) else {}
 
 
 def _claim_key(machine: StoredMachine, claim: JsonObject) -> str:

@@ -5,6 +5,7 @@ import json
 from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.formats.startup_digest import startup_digest
+from homelab_autoscaler.formats.stored import annotations_of, with_annotations
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
@@ -19,12 +20,11 @@ def convert_passed_test(slot: JsonObject) -> JsonObject:
 
     Any other digest stays, and counts as no test, as it did before. It does not show which setting has changed.
     """
-    metadata, spec = slot.get("metadata") or {}, slot.get("spec") or {}
-    annotations = metadata.get("annotations") or {}
-    if annotations.get(_ANNOTATION) != _old_digest(spec.get("power")):
+    spec = slot["spec"]
+    if annotations_of(slot).get(_ANNOTATION) != _old_digest(spec.get("power")):
         return slot
     digest = startup_digest(spec.get("power"), spec.get("startupPodSpec"))
-    return slot | {"metadata": metadata | {"annotations": annotations | {_ANNOTATION: digest}}}
+    return with_annotations(slot, {_ANNOTATION: digest})
 
 
 def _old_digest(power: JsonObject | None) -> str:

@@ -88,7 +88,7 @@ def test_mode_off_deletes_the_data_only_with_force(cluster):
     modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None)
     cluster.run(400)
     assert (workloads(cluster), job_commands(cluster)) == (["grafana"], ["on"])
-    assert REASON in cluster.condition(cluster.slot(), "Ready").message
+    assert REASON in cluster.condition(cluster.slot(), "DrainBlocked").message
     modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
     wait_until_off(cluster)
 

@@ -7,9 +7,9 @@ import pytest
 from virtual.queries import is_off_and_idle
 
 from homelab_api import names
-from homelab_api.fivespot.v1beta1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import DisplayStatus, Group, Node, SlotCondition
+from homelab_api.v2alpha1 import Call, DisplayStatus, Group, Node, SlotCondition
 from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.errors import ActionError, MachineSkippedError
@@ -75,7 +75,7 @@ def test_paused_slot_gets_no_command_until_a_user_sets_its_mode(cluster, is_on):
 @pytest.mark.parametrize(("kind", "spec"), [(Node, {"paused": True}), (Group, {"bootSpacing": "30s"})])
 def test_retired_field_cannot_be_set_on_an_existing_object(cluster, kind, spec):
     cluster.add_machine("pool")
-    with pytest.raises(InvalidError, match="has no effect any more"):
+    with pytest.raises(InvalidError, match="is retired"):
         cluster.client.patch(kind, "pool", "lab", MergePatch({"spec": spec}))
 
 
@@ -155,3 +155,53 @@ def test_records_that_version_0_5_has_ignored_do_not_change_its_mode_but_keep_th
     cluster.until("off and idle", lambda: is_off_and_idle(cluster, expect_node_deleted=False))
     cluster.run(300)
     assert cluster.node() is not None
+
+
+def test_keep_off_outlasts_a_conversion_with_a_clock_that_is_ahead(cluster):
+    cluster.add_machine()
+    store_in_format_1(cluster, {"keep-off": in_minutes(cluster, 30)})
+    cluster.clock.skew = timedelta(hours=1)
+    cluster.start()
+    cluster.run(5)
+    assert current_mode(cluster.slot(), cluster.time.now())[0] is Mode.OFF
+
+
+def test_skip_does_not_shorten_an_override(cluster):
+    cluster.add_machine()
+    store_in_format_1(cluster, {})
+    cluster.apply_schedule(schedule=ALL_DAY)
+    cluster.annotate(cluster.scheduled_machine(), {ANNOTATION_OVERRIDE: f"{in_minutes(cluster, 60)}/off"})
+    skip = MergePatch({"status": {"skipUntil": in_minutes(cluster, 1)}})
+    cluster.client.patch(ScheduledMachine, "hours", "lab", skip, subresource="status")
+    cluster.start()
+    cluster.run(120)
+    assert cluster.commands() == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_exempt", [False, True])
+def test_claim_still_ends_with_the_window_unless_it_was_exempt(cluster, is_exempt):
+    cluster.add_machine(boot_seconds=3)
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "09:05"}]}, mode="OnDemand")
+    claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+    power_on = {"state": "OnByOperator", "since": in_minutes(cluster, 0)}
+    store_in_format_1(cluster, {"power-on-record": power_on, "pending-shutdown": {"claimUid": claim.uid}})
+    exemption = {"5spot.finos.org/outside-window": "true"} if is_exempt else {}
+    cluster.annotate(claim, {f"{names.GROUP}/request-id": "1f", **exemption})
+    cluster.start()
+    cluster.advance_to("09:04")
+    assert cluster.commands() == ["on"]
+    cluster.advance_to("09:15")
+    assert cluster.commands() == (["on"] if is_exempt else ["on", "off"])
+
+
+@pytest.mark.parametrize("is_exempt", [False, True])
+def test_claim_that_a_power_cut_ended_wakes_the_machine_in_a_closed_window_only_if_it_was_exempt(cluster, is_exempt):
+    cluster.add_machine()
+    cluster.apply_schedule(schedule={"windows": [{"from": "01:00", "to": "02:00"}]})
+    cluster.run(5)
+    shed = {"claimUid": "gone", "call": "Manual", "expiresAt": None, "outsideWindow": is_exempt}
+    store_in_format_1(cluster, {"shed-claim": shed})
+    cluster.start()
+    cluster.run(30)
+    assert cluster.commands() == (["on"] if is_exempt else [])

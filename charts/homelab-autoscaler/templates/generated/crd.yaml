@@ -735,7 +735,7 @@ spec:
                 - fieldPath: '.nodeTaints'
                   message: 'a taint is in both nodeTaints and nodeReadinessTaints, so the node would never become ready: remove it from one of the two lists'
                   rule: '!has(self.nodeTaints) || !has(self.nodeReadinessTaints) || self.nodeTaints.all(taint, !self.nodeReadinessTaints.exists(other, other.key == taint.key && other.effect == taint.effect))'
-                - message: 'spec.bootSpacing has no effect any more: remove it, and set spec.circuit on the slots instead'
+                - message: 'spec.bootSpacing is retired and cannot be set: remove it, and set spec.circuit on the slots instead'
                   rule: '!has(self.bootSpacing) || has(oldSelf.bootSpacing) && self.bootSpacing == oldSelf.bootSpacing'
             status:
               default:
@@ -6591,7 +6591,7 @@ spec:
                 - fieldPath: '.allowControlPlane'
                   message: 'allowControlPlane needs a Kubernetes node: remove it from a slot that has a probe'
                   rule: '!has(self.probe) || !has(self.allowControlPlane) || !self.allowControlPlane'
-                - message: 'spec.paused has no effect any more: remove it, and run `homelab-autoscaler off` or `freeze` instead'
+                - message: 'spec.paused is retired and cannot be set: remove it, and run `homelab-autoscaler off` or `freeze` instead'
                   rule: '!has(self.paused) || has(oldSelf.paused) && self.paused == oldSelf.paused'
             status:
               default:

@@ -10,9 +10,8 @@ from homelab_autoscaler.formats.from_1.records import (
     LocalStorage,
     MachineIdentity,
     MovedPods,
-    PowerOnRecord,
     SharedDevices,
-    was_run_by_format_2,
+    was_last_run_by_format_1,
 )
 from homelab_autoscaler.formats.stored import annotations_of, read_record, record_text, without_empty
 
@@ -20,7 +19,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
 
-def fact_changes(slot: JsonObject) -> dict[str, str | None]:
+def record_changes(slot: JsonObject) -> dict[str, str | None]:
     """Return the annotations that change."""
     conversions = {
         "activity-record": _activity_record,
@@ -39,8 +38,7 @@ def fact_changes(slot: JsonObject) -> dict[str, str | None]:
 def _activity_record(slot: JsonObject, record: JsonObject) -> JsonObject:
     """Format 1 had no answer for a guest. Any use of a host stopped even a forced shutdown."""
     is_host = f"{PREFIX}host-record" in annotations_of(slot)
-    is_in_format_1 = PowerOnRecord.read(slot) is not None and not was_run_by_format_2(slot)
-    may_have_guest = is_host and is_in_format_1 and record.get("answer") == "InUse"
+    may_have_guest = is_host and was_last_run_by_format_1(slot) and record.get("answer") == "InUse"
     return record | {"answer": "Guest", "hasGuest": True} if may_have_guest else record
 
 
