@@ -5,6 +5,9 @@ from datetime import datetime, timedelta
 
 import pytest
 from harness import gitops
+from harness.faults import plans
+from harness.faults.campaign import run_clean, run_plans
+from harness.scenarios.gitops import GITOPS_SCENARIOS
 from virtual.cli import run_cli
 from virtual.cluster import NAMESPACE
 from virtual.operator import pause_watch_events
@@ -436,3 +439,14 @@ def test_unusable_entry_freezes_its_machines_until_it_is_deleted(cluster, kind, 
 
     cluster.client.delete(ConfigMap, name, NAMESPACE)
     cluster.until("the machine boots", lambda: cluster.commands() == ["on"], within=90)
+
+
+@exhaustive
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize("name", [scenario.name for scenario in GITOPS_SCENARIOS])
+def test_crash_at_a_write_of_the_saved_settings_changes_no_result(name):
+    clean = run_clean(name)
+    selected = [plan for plan in plans.kills({name: clean}) if "save" in str(plan) or "configmaps" in str(plan)]
+    assert selected
+    assert clean.problems == []
+    assert [str(result) for result in run_plans(selected, clean) if result.problems] == []
