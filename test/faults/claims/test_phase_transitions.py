@@ -15,6 +15,7 @@ from virtual.queries import (
 
 from homelab_api import names
 from homelab_api.conditions import new_condition
+from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Node, NodeClaim, Reason
 from homelab_autoscaler.claim.status import ClaimStatusWriter
 from homelab_autoscaler.claim.transitions import IllegalTransitionError
@@ -201,9 +202,8 @@ def test_overdue_claim_fails_and_late_machine_is_powered_off(cluster, phase):
     if phase == "pending":
         cluster.operator.reconcilers["slot"] = _PausedReconciler(cluster.operator.reconcilers["slot"])
     deadline = cluster.clock.now() + timedelta(seconds=45)
-    claim = cluster.create_manual_claim(
-        "mine", deadlineAt=deadline.isoformat().replace("+00:00", "Z"), expiresAt="2026-03-05T09:00:00Z"
-    )
+    # A Manual claim would not fail before the slot controller has stored its request.
+    claim = cluster.create_manual_claim("mine", call="IncreaseSize", deadlineAt=format_time(deadline))
     cluster.run(30)
     assert cluster.phase(claim) == phase
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=30)

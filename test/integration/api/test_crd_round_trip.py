@@ -5,6 +5,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from homelab_api.crd import definitions
+from homelab_api.crd.retired_fields import RETIRED_FIELDS
 from homelab_api.fivespot.v1beta1 import (
     ClaimRef,
     EmbeddedObject,
@@ -441,6 +442,8 @@ def test_example_sets_every_schema_field(full):
                 continue  # Drivers exclude each other and pod specs. See test_valid_slots_build_valid_jobs.py.
             if path.startswith(".spec.probe"):
                 continue  # A probe excludes a node name, so the last example has it.
+            if path in {f".{field.section}.{field.name}" for field in RETIRED_FIELDS}:
+                continue  # The models do not have them.
             assert path in LAST_EXAMPLE_FIELDS or has_value(body, path.strip(".").split(".")), path
 
 
