@@ -72,9 +72,10 @@ class PoolReporter:
             problems += blocking_conditions(group, GroupCondition, group.status.conditions)
         for entry in entries:
             problems += entry.report.problems
-        schedule_reports = []
+        schedule_reports, slots = [], {(slot.namespace, slot.name): slot for slot in snapshot.slots}
         for schedule in schedules:
-            build = partial(schedule_report, schedule, self._schedule_cache, snapshot.at)
+            slot = slots.get((schedule.namespace, schedule.spec.slot_ref.name)) if schedule.spec.slot_ref else None
+            build = partial(schedule_report, schedule, self._schedule_cache, snapshot.at, slot)
             if (report := _build_or_report(schedule, build, problems)) is not None:
                 schedule_reports.append(report)
             problems += blocking_conditions(schedule, MachineCondition, schedule.status.conditions)

@@ -132,7 +132,7 @@ def claim_report(claim: NodeClaim, machine: MachineObjects) -> ClaimReport:
 
 
 def schedule_report(
-    schedule: ScheduledMachine, schedule_cache: ScheduleStateCache, now: datetime, slot: Node
+    schedule: ScheduledMachine, schedule_cache: ScheduleStateCache, now: datetime, slot: Node | None
 ) -> ScheduleReport:
     """Build the report for a ScheduledMachine. The window is computed for `now`, the rest comes from its status."""
     state = schedule_cache.get(schedule, now)

@@ -19,6 +19,7 @@ from homelab_api.spotschedules.v1alpha1 import PrometheusSpotSchedule, TimeBased
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim, ReclaimPhase
 from homelab_autoscaler.claim.names import next_claim_name
 from homelab_autoscaler.demand.cluster import WORKLOAD_KINDS
+from homelab_autoscaler.formats.version import is_current
 from homelab_autoscaler.install.permissions import MANAGER_PERMISSIONS, PermissionScope
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE, InstallNamespaces, all_namespaces_roles, pool_roles
 from homelab_autoscaler.lifecycle import events
@@ -127,6 +128,17 @@ def exercise_schedule(installed, pool):
         return installed.client.get(ScheduledMachine, "always", POOLS_NAMESPACE).status.phase
 
     pool.until("the schedule is followed", lambda: phase() is MachinePhase.PENDING)
+
+
+def exercise_conversion(installed, pool):
+    """Create a slot after its schedule, so that the slot's conversion reads that schedule."""
+    spec = {"slotRef": {"name": "later"}, "schedule": {"windows": [{"from": "01:00", "to": "02:00"}]}, "enabled": False}
+    installed.client.create_json(ScheduledMachine, {"metadata": {"name": "later"}, "spec": spec}, POOLS_NAMESPACE)
+    pool.until(
+        "the schedule is seen", lambda: installed.client.get(ScheduledMachine, "later", POOLS_NAMESPACE).status.phase
+    )
+    pool.create_slot("later", "node-later")
+    pool.until("the slot is converted", lambda: is_current(pool.slot("later")))
 
 
 def exercise_shipped_schedules(installed, pool):
@@ -279,6 +291,7 @@ def test_manager_needs_exactly_the_permissions_in_its_roles(inspected):
         pool.until("the reclaim ended with its slot", lambda: is_missing(inspected.client, NodeReclaim, machine))
         exercise_wake_on_demand(inspected, pool)
         exercise_saved_freeze(inspected, pool)
+        exercise_conversion(inspected, pool)
     # Reject a streaming list, as older servers do. This is the only way to exercise `list` on Nodes.
     inspected.add_fault(Fault(kind="error", code=422, verb="watch", resource="/nodes", user=MANAGER_USER, count=1))
     # With a new CA and a new host name, both certificates are reissued and overwrite the old ones.
