@@ -34,7 +34,8 @@ _WAIT_LIMIT: Final = 600
 
 def power_pod(command: str, machine: str) -> JsonObject:
     """Return a custom pod that sends the command, whatever the state of the machine is."""
-    return {"image": "local", "command": ["python", "-m", "homelab_simulation.power", command, machine]}
+    script = ["python", "-m", "homelab_simulation.power", command, machine]
+    return {"image": "local", "command": script, "timeoutSeconds": 1800}  # This also extends the deadline of a boot.
 
 
 class Lab:

@@ -6,12 +6,14 @@ at rest. The remainder runs after the upgrade: it checks the state's meaning, an
 
 import json
 from collections.abc import Callable, Generator
+from datetime import datetime
 from typing import Final
 
 from harness.pool import PodDisruptionBudget
 
 from homelab_api import names
 from homelab_api.core import CSINode, Pod, Secret
+from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ApiError, MergePatch
@@ -72,10 +74,14 @@ def script(lab):
     machine = lab.add("script")
     process = lab.cluster.start_cli(lab.command_name("run"), machine, "--", "cat")
     lab.until_on(machine)
+    renews_a_claim = lab.format == 1
     yield
     assert process.poll() is None
-    (end,) = lab.requests(machine).values()
-    assert end is not None
+    if renews_a_claim:
+        assert lab.after[machine]["mode"] == "on"
+        assert lab.after[machine]["modeUntil"] is not None
+    else:
+        assert (lab.mode(machine), lab.requests(machine)) == (("auto", None), {"Script": None})
 
 
 def paused_while_off(lab):
@@ -389,7 +395,8 @@ def maintenance_wake(lab):
     lab.until_on(machine)
     yield
     assert lab.mode(machine) == ("auto", None)
-    assert lab.requests(machine) == {"Maintenance": lab.before[machine]["maintenance"]["endsAt"]}
+    ends_at = datetime.fromisoformat(lab.before[machine]["maintenance"]["endsAt"])
+    assert lab.requests(machine) == {"Maintenance": format_time(ends_at.replace(microsecond=0))}
 
 
 def maintenance_later(lab):
