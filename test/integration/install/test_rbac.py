@@ -1,6 +1,7 @@
 """Runs a manager through all its operations to check that its roles are sufficient and minimal."""
 
 from contextlib import closing
+from functools import partial
 
 import pytest
 import yaml
@@ -134,9 +135,8 @@ def exercise_conversion(installed, pool):
     """Create a slot after its schedule, so that the slot's conversion reads that schedule."""
     spec = {"slotRef": {"name": "later"}, "schedule": {"windows": [{"from": "01:00", "to": "02:00"}]}, "enabled": False}
     installed.client.create_json(ScheduledMachine, {"metadata": {"name": "later"}, "spec": spec}, POOLS_NAMESPACE)
-    pool.until(
-        "the schedule is seen", lambda: installed.client.get(ScheduledMachine, "later", POOLS_NAMESPACE).status.phase
-    )
+    read = partial(installed.client.get, ScheduledMachine, "later", POOLS_NAMESPACE)
+    pool.until("the schedule is seen", lambda: read().status.phase)
     pool.create_slot("later", "node-later")
     pool.until("the slot is converted", lambda: is_current(pool.slot("later")))
 
