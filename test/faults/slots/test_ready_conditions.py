@@ -8,6 +8,7 @@ from virtual.ups import LOW_BATTERY, UPS_SPEC
 
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
+from homelab_api.names import AGENT_NAMESPACE
 from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
@@ -127,7 +128,8 @@ def test_no_status_is_degraded_for_argo_cd_during_mode_off_and_reclaim(cluster, 
     cluster.shuffle("a")
     cluster.restart()
     # Without the reclaim agent, the operator has no Role for the agent's ConfigMaps.
-    cluster.plane.server.faults.add(Fault(kind="error", code=403, resource="/configmaps", user="*homelab:manager"))
+    denial = Fault(kind="error", code=403, resource="/configmaps", namespace=AGENT_NAMESPACE, user="*homelab:manager")
+    cluster.plane.server.faults.add(denial)
     cluster.add_machine(slot=slot)
     cluster.apply_schedule(schedule=ALWAYS)
     enable = MergePatch({"spec": {"schedule": {"enabled": True}}})
