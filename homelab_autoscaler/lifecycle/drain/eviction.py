@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api import names
 from homelab_api.core import Pod
-from homelab_api.core.scheduling import PodManifest
 from homelab_api.meta import format_time
 from homelab_api.partial import UNKNOWN_NAME
 from homelab_autoscaler.runtime import ApiError, ConflictError, IncompleteListError, NotFoundError, TooManyRequestsError
@@ -114,6 +113,8 @@ def list_unfinished_pods(
 
 def find_pods_with_data(client: Client, node_name: str, group: Group | None) -> dict[str, str]:
     """Return `why_eviction_loses_data` for the Node's pods that have such a reason, by UID. The read is uncached."""
+    from homelab_api.core.scheduling import PodManifest  # noqa: PLC0415 - would slow down `status`
+
     try:
         pods = client.list_bounded(PodManifest, unfinished_pods_selector(node_name)).items
     except IncompleteListError as error:

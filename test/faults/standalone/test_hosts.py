@@ -263,6 +263,9 @@ def test_idle_host_stays_on_for_a_running_dependent_whose_slot_was_deleted(clust
     assert (cluster.commands("host"), reason(cluster, "host")) == (["on"], "DependentRunning")
     if end == "the slot returns":
         cluster.client.create_json(Node, cluster.slot_body("m", dependsOn=["host"]), NAMESPACE)
+        cluster.run(10)
+        (restored,) = (claim for claim in cluster.claims() if claim.slot_name == "m")
+        cluster.delete_claim(restored)
         wait_until_off(cluster)
     else:
         cluster.annotate(cluster.slot("host"), {HostRecord.annotation: None})

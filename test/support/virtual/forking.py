@@ -47,13 +47,16 @@ class ForkingRunner:
         """Fork a child for each plan at this write. Return the plan's fault in a child and None in the parent."""
         if self._to_parent is not None or threading.active_count() > 1:
             return None
-        # A fork resets the running loop. asyncio exports these two functions and has no other way to restore it.
+        # A fork resets the running loop and task. asyncio exports these functions and has no other way to restore them.
         loop = asyncio._get_running_loop()  # noqa: SLF001
+        task = loop and asyncio.current_task(loop)
         for plan in (plan for plan in self._plans if plan.point == point):
             read_fd, write_fd = os.pipe()
             child = os.fork()
             if not child:
                 asyncio._set_running_loop(loop)  # noqa: SLF001
+                if task:
+                    asyncio._enter_task(loop, task)  # noqa: SLF001
                 self._to_parent = os.fdopen(write_fd, "wb")
                 return plan.fault
             os.close(write_fd)

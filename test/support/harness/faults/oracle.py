@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from harness.record import ObjectChange, PowerCommand
+from homelab_api.names import ANNOTATION_SAVED
 from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.slot.rollout_record import RolloutRecord
 
@@ -169,7 +170,7 @@ def _flatten(value: Any, path: str, names: NameNormalizer) -> Iterator[tuple[str
     elif isinstance(value, str):
         if path.endswith(RolloutRecord.annotation):  # Its keys are digests of UIDs.
             value = re.sub(r"\b[0-9a-f]{10}\b", "<digest>", value)
-        if path.endswith(StoredRequests.annotation):  # The IDs of scripts are random.
+        if path.endswith((StoredRequests.annotation, ANNOTATION_SAVED)):  # The IDs of scripts are random.
             value = re.sub(r'"[0-9a-f]{8}"', "<script>", value)
         yield path, _UID.sub("<uid>", _TIMESTAMP.sub("<timestamp>", names.normalize(value)))
     elif path.endswith(".disabledGeneration"):
