@@ -47,7 +47,6 @@ def cordon(pool, slot, *, on):
 def test_users_request_outlasts_a_power_cut_unless_a_claimer_ends_it(cluster, pool, kills):
     group = f"ups-{kills}".lower()
     user = cluster.actor(f"{group}-user", "homelab-autoscaler-operator")
-    kept, discarded = slots = add_pool(cluster, pool, group, 2)
 
     def observed():
         ups = pool.client.get(Group, group, pool.namespace).status.ups
@@ -61,6 +60,7 @@ def test_users_request_outlasts_a_power_cut_unless_a_claimer_ends_it(cluster, po
 
     with Upsd() as upsd:
         cluster.start_operator(f"--ups-server={upsd.address}")
+        kept, discarded = slots = add_pool(cluster, pool, group, 2)
         nut = {"address": upsd.address, "name": upsd.name}
         configure(pool, group, ups={"nut": nut, "shedAfter": "1h", "resumeAfter": "1s", "resumeAboveCharge": 60})
         cluster.command(user, "on", discarded)

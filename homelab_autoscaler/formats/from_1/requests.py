@@ -60,7 +60,7 @@ def _is_stopping(claim: JsonObject) -> bool:
 
 
 def _from_claims(machine: StoredMachine) -> JsonObject:
-    """Return the requests of the live claims, and of a failed claim that was to be renewed."""
+    """Return the requests of the active claims, and of a failed claim that was to be renewed."""
     renewed = ManualRequest.read(machine.slot)
     record: JsonObject = {}
     for claim in sorted(machine.claims, key=lambda entry: entry["metadata"]["creationTimestamp"]):
