@@ -37,8 +37,8 @@ def convert_group(deps: Dependencies, group: Group) -> None:
 def convert_machine(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     """Convert the slot, its claims and its schedules.
 
-    It writes the slot's status, then its annotations, then the claims. Each write removes data that a repetition of
-    the previous one would need.
+    It writes the schedules, the slot's status, its annotations, and then the claims. Each write removes data that a
+    repetition of an earlier one would need.
 
     Raises:
         ApiError: A request failed, or an object has changed since it was read.
@@ -57,12 +57,17 @@ def convert_machine(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     )
     converted = conversions.convert_machine(machine, snapshot.now.replace(microsecond=0))
     old_format = {names.ANNOTATION_FORMAT: annotations_of(slot.body).get(names.ANNOTATION_FORMAT)}
+    _write_all(schedules, converted.schedules)
     slot.write_status(converted.slot)
     slot.write(with_annotations(converted.slot, old_format))
-    for stored, body in zip((*claims, *schedules), (*converted.claims, *converted.schedules), strict=True):
+    _write_all(claims, converted.claims)
+    slot.write(converted.slot)
+
+
+def _write_all(objects: list[_StoredObject], converted: list[JsonObject]) -> None:
+    for stored, body in zip(objects, converted, strict=True):
         stored.write(body)
         stored.write_status(body)
-    slot.write(converted.slot)
 
 
 class _StoredObject:

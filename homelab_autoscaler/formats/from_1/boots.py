@@ -1,11 +1,12 @@
 """Converts the records of a machine's boot and shutdown to `boot`, `power-off-command` and `shutdown-progress`."""
 
 from dataclasses import dataclass
-from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, Final
+from datetime import datetime
+from typing import TYPE_CHECKING
 
 from homelab_autoscaler.formats.from_1.claims import is_deleted
 from homelab_autoscaler.formats.from_1.records import (
+    DEFAULT_BOOT_WINDOW,
     PREFIX,
     PendingShutdown,
     PowerOnRecord,
@@ -20,9 +21,6 @@ from homelab_autoscaler.formats.stored import record_text
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.formats.stored import StoredMachine
-
-_DEFAULT_BOOT_WINDOW: Final = timedelta(minutes=15)
-"""How long a startup may take if its claim, which has the deadline, is gone."""
 
 
 def boot_changes(machine: StoredMachine) -> dict[str, str | None]:
@@ -59,7 +57,7 @@ class _OldBoot:
         if record.state in {"Off", "HeartbeatLost"}:
             return known
         if self._is_starting:
-            deadline = time_of(self._claim.get("spec", {}).get("deadlineAt")) or self._since + _DEFAULT_BOOT_WINDOW
+            deadline = time_of(self._claim.get("spec", {}).get("deadlineAt")) or self._since + DEFAULT_BOOT_WINDOW
             startup = {"startupAt": time_text(self._since), "startupUntil": time_text(deadline)}
             # The Node may still report the boot that the last shutdown has ended.
             is_stopping = self.shutdown.node_at_power_off != ""

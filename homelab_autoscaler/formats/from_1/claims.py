@@ -40,6 +40,18 @@ def is_live(claim: JsonObject) -> bool:
     return not is_deleted(claim) and claim.get("status", {}).get("phase") not in {"completed", "failed"}
 
 
+def end_reason(claim: JsonObject) -> str:
+    """Return why a deleted claim was released."""
+    return annotations_of(claim).get(f"{PREFIX}end-reason", "DeletedByHand")
+
+
+def skips_window(claim: JsonObject) -> bool:
+    """Return whether a user or Cluster Autoscaler has released the claim, so that its schedule skips the window."""
+    was_ready_for_window = call_of(claim) == "Schedule" and "readyAt" in claim.get("status", {})
+    is_scaled_down = was_ready_for_window and end_reason(claim) in {"NodeDeleted", "CancelledByDecrease"}
+    return is_deleted(claim) and (is_scaled_down or end_reason(claim) in {"DeletedByHand", "Abandoned"})
+
+
 def is_in_format_1(claim: JsonObject) -> bool:
     """Return whether the operator or the CLI of version 0.4.0 has created the claim."""
     return _REQUEST_ID in annotations_of(claim)

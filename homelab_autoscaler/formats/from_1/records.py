@@ -1,6 +1,6 @@
 """The slot annotations that exist only in format 1, with the keys that the conversion reads."""
 
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Final, Literal, Self
 
 from pydantic import AwareDatetime, BaseModel, ConfigDict, PlainSerializer, Strict, StrictBool
@@ -13,6 +13,8 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
 PREFIX: Final = "infra.homecluster.dev/"
+DEFAULT_BOOT_WINDOW: Final = timedelta(minutes=15)
+"""How long a startup may take if no claim has its deadline."""
 
 Time = Annotated[AwareDatetime, Strict(), PlainSerializer(format_time)]
 

@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.meta import parse_duration
 from homelab_autoscaler.formats.from_1 import claims
 from homelab_autoscaler.formats.from_1.records import (
+    DEFAULT_BOOT_WINDOW,
     PREFIX,
     KeepOff,
     ManualRequest,
@@ -35,13 +36,14 @@ def request_changes(machine: StoredMachine, now: datetime) -> dict[str, str | No
     """Return the new values of the annotations `requests` and `power-test`."""
     slot, converted = machine.slot, {"paused": machine.slot["spec"].get("paused")}
     if not was_run_by_format_2(slot):
-        converted |= _from_power_test(slot) | _from_shed_claim(machine) | _from_standing_request(machine)
+        converted |= _from_power_test(slot, now) | _from_shed_claim(machine) | _from_standing_request(machine)
         converted |= _from_claims(machine)
         converted = _with_keep_off(converted, machine, now)
     existing = read_record(slot, _REQUESTS)
     dropped_modes = {"on", "off"} if existing.keys() & {"on", "off"} else set()  # A user has set the mode since.
     record = {key: value for key, value in without_empty(converted).items() if key not in dropped_modes} | existing
-    return ({} if record == existing else {_REQUESTS: record_text(record)}) | _power_test_changes(slot, now)
+    changes: dict[str, str | None] = {_POWER_TEST: None} if _has_old_power_test(slot) else {}
+    return changes if record == existing else changes | {_REQUESTS: record_text(record)}
 
 
 def _with_keep_off(record: JsonObject, machine: StoredMachine, now: datetime) -> JsonObject:
@@ -107,7 +109,7 @@ def _from_standing_request(machine: StoredMachine) -> JsonObject:
     request = {"untested" if record.untested else "adopted": True}
     if not claims.is_deleted(claim):
         return {**request, "claim": _claim_key(machine, claim)}
-    return request if annotations_of(claim).get(f"{PREFIX}end-reason") in _TEMPORARY_ENDS else {}
+    return request if claims.end_reason(claim) in _TEMPORARY_ENDS else {}
 
 
 def _from_shed_claim(machine: StoredMachine) -> JsonObject:
@@ -124,22 +126,21 @@ def _from_shed_claim(machine: StoredMachine) -> JsonObject:
     return {"on": without_empty({"until": until, "by": shed.requested_by})}
 
 
-def _from_power_test(slot: JsonObject) -> JsonObject:
-    """Return the request that was to be restored after the test."""
+def _from_power_test(slot: JsonObject, now: datetime) -> JsonObject:
+    """Return the request that was to be restored after a running test, which ends with the conversion."""
     test = read_record(slot, _POWER_TEST)
+    # The first two requests do not wake a machine, and the test's command can still overwrite `power-test`.
+    boot = {"on": {"until": time_text(now + DEFAULT_BOOT_WINDOW), "by": "power test"}}
     if test.get("untested"):
-        return {"untested": True}
-    source = test.get("previousClaimSource")
-    return {"on": {}} if source == "Manual" else {"adopted": True} if source == "Adopt" else {}
+        return boot | {"untested": True}
+    if test.get("previousClaimSource") == "Adopt":
+        return boot | {"adopted": True}
+    return {"on": {}} if test.get("previousClaimSource") == "Manual" else {}
 
 
-def _power_test_changes(slot: JsonObject, now: datetime) -> dict[str, str | None]:
-    """End a running test, which its CLI cannot continue. A machine that the test has powered off boots again."""
-    test = read_record(slot, _POWER_TEST)
-    if test.keys() & {"untested", "previousClaimSource"}:
-        ended = {"until": time_text(now), "wasRunning": True, "startedBy": test.get("startedBy")}
-        return {_POWER_TEST: record_text(ended)}
-    return {_POWER_TEST: None} if was_last_run_by_format_1(slot) else {}
+def _has_old_power_test(slot: JsonObject) -> bool:
+    has_old_keys = bool(read_record(slot, _POWER_TEST).keys() & {"untested", "previousClaimSource"})
+    return has_old_keys or was_last_run_by_format_1(slot)
 
 
 def _claim_key(machine: StoredMachine, claim: JsonObject) -> str:

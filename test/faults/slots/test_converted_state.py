@@ -13,7 +13,10 @@ from homelab_api.v2alpha1 import Call, DisplayStatus, Group, Node, SlotCondition
 from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.errors import ActionError, MachineSkippedError
+from homelab_autoscaler.formats.version import is_current
 from homelab_autoscaler.runtime import InvalidError, MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_autoscaler.slot.remembered_node import RememberedNode, StorageReason
 from homelab_autoscaler.slot.requests import Mode, current_mode
 from homelab_autoscaler.slot.serial_boots import SerialBoots
@@ -123,6 +126,38 @@ def test_skipped_window_wakes_the_machine_at_the_same_time(cluster):
     cluster.run(290)
     assert cluster.commands() == []
     cluster.until("on", lambda: cluster.commands() == ["on"], within=30)
+
+
+@pytest.mark.parametrize(("reason", "skips"), [("DeletedByHand", True), ("NodeDeleted", True), ("Expired", False)])
+def test_window_is_skipped_if_its_claim_was_deleted_while_the_old_operator_was_down(cluster, reason, skips):
+    cluster.add_machine(boot_seconds=3)
+    cluster.apply_schedule(schedule=ALL_DAY)
+    cluster.until("on", lambda: cluster.slot().status.display_status is DisplayStatus.ON)
+    (claim,) = cluster.claims()
+    power_on = {"state": "OnByOperator", "since": in_minutes(cluster, 0)}
+    store_in_format_1(cluster, {"power-on-record": power_on, "pending-shutdown": {"claimUid": claim.uid}})
+    cluster.delete_claim(claim, reason)
+    cluster.start()
+    cluster.run(120)
+    assert cluster.commands() == (["on", "off"] if skips else ["on"])
+    override = cluster.scheduled_machine().metadata.annotations.get(ANNOTATION_OVERRIDE)
+    assert override == ("2026-03-04T20:00:00Z/off" if skips else None)
+
+
+@pytest.mark.parametrize(
+    "restores", [{"untested": True}, {"previousClaimSource": "Adopt"}], ids=["untested", "adopted"]
+)
+def test_machine_that_a_running_power_test_has_powered_off_boots_and_stays_on(cluster, restores):
+    cluster.add_machine(boot_seconds=20)
+    store_in_format_1(cluster, {"power-test": {"until": in_minutes(cluster, 55), **restores}})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: in_minutes(cluster, 1)})  # Delays the boot.
+    cluster.start()
+    cluster.until("converted", lambda: is_current(cluster.slot()))
+    last_write_of_the_command = json.dumps({"until": in_minutes(cluster, 0), **restores})
+    cluster.annotate(cluster.slot(), {PowerTest.annotation: last_write_of_the_command})
+    cluster.run(1000)
+    assert (cluster.commands(), cluster.slot().status.display_status) == (["on"], DisplayStatus.ON)
+    assert current_mode(cluster.slot(), cluster.clock.now()) == (Mode.AUTO, None)
 
 
 @pytest.mark.slow
