@@ -11,7 +11,6 @@ from homelab_autoscaler.demand.pod_fit.devices import drivers_on
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary, trim_pod
 from homelab_autoscaler.lifecycle.drain.eviction import unfinished_pods_selector
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, KindNotServedError
-from homelab_autoscaler.runtime.errors import suppress_denial
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -158,20 +157,16 @@ class Workloads:
     def listed_mounts(self, *, uncached: bool) -> ClusterView | None:
         """Return a view with only the pools, Nodes, pods and volumes, or None after an error. This needs no watch.
 
-        Unless `uncached` is set, the lists are reused for `retry_seconds`. A kind that is denied counts as empty, so
-        that a missing permission does not keep every node on. `ErrorReporter` reports the denial.
+        Unless `uncached` is set, the lists are reused for `retry_seconds`.
         """
         listed, now = self._listed, self._clock.monotonic()
         if listed is None or uncached or now - listed[0] >= self._retry_seconds:
-            listed = now, {}
             try:
-                for kind in _MOUNT_KINDS:
-                    with suppress_denial():
-                        listed[1][kind] = self._client.list(kind).items
+                objects = {kind: self._client.list(kind).items for kind in _MOUNT_KINDS}
             except ApiError:
                 return None
-            listed[1][PodSummary] = list(filter(may_need_machine, listed[1].get(PodSummary, ())))
-            self._listed = listed
+            objects[PodSummary] = list(filter(may_need_machine, objects[PodSummary]))
+            listed = self._listed = now, objects
         cached: tuple[type[KubeObject], ...] = (*POOL_KINDS, CoreNode)
         return ClusterView({kind: self._cache.lister(kind).list() for kind in cached}).replacing(listed[1])
 

@@ -2,6 +2,7 @@
 
 import pytest
 from virtual.cluster import NAMESPACE, run_sync
+from virtual.denials import RBAC_DENIAL, RequestDenier, RequestPattern
 from virtual.pending_pods import create_pending_pod
 from virtual.queries import job_commands
 from virtual.ups import BATTERY, UPS_SPEC
@@ -77,6 +78,18 @@ def test_off_waits_for_the_mount(cluster, add_mount, pool):
     boot_server(cluster)
     add_mount(cluster)
     set_off(cluster)
+    expect_wait_for_client(cluster)
+
+
+def test_node_stays_on_while_the_operator_may_not_list_volume_claims(cluster):
+    boot_server(cluster)
+    mount_through_claim(cluster)
+    denier = RequestDenier([(RequestPattern("GET", ".*/persistentvolumeclaims"), RBAC_DENIAL)])
+    cluster.intercept_requests(denier.respond)
+    set_off(cluster)
+    cluster.run(60)
+    assert (job_commands(cluster), cluster.condition(cluster.slot(), "Waiting").reason) == (["on"], "MountsUnknown")
+    denier.rules.clear()
     expect_wait_for_client(cluster)
 
 
