@@ -169,7 +169,7 @@ class PodEvictor:
         return sorted(filter(must_go, pods), key=lambda pod: (pod.namespace, pod.name)), incomplete
 
     def find_pods_with_data(self, node_name: str, group: Group | None) -> dict[str, str]:
-        """See the function `find_pods_with_data`."""
+        """Return why evicting each of the Node's pods with data in an `emptyDir` would lose it, by UID."""
         return find_pods_with_data(self._client, node_name, group)
 
     def step(

@@ -44,9 +44,8 @@ def find_circuit_wait(
     slot, circuit = snapshot.slot, snapshot.slot.spec.circuit
     others = [other for other in slots if other.uid != slot.uid]
     ahead = _slots_ahead(snapshot, settings, jobs, claims, others)
-    if boots_serially(slot, snapshot.group) and any(
-        (o.namespace, o.group) == (slot.namespace, slot.group) for o in ahead
-    ):
+    is_pool_booting = any((other.namespace, other.group) == (slot.namespace, slot.group) for other in ahead)
+    if is_pool_booting and boots_serially(slot, snapshot.group):
         message = (
             f"waiting for another machine of pool {slot.group}, which boots one machine at a time. To change that, set "
             f"a new spec.circuit on its slots, or remove the annotation {SerialBoots.annotation} from its Group"
@@ -55,7 +54,9 @@ def find_circuit_wait(
     if circuit is None:
         return None
     limits = {
-        o.uid: o.spec.circuit.max_booting for o in others if o.spec.circuit and o.spec.circuit.name == circuit.name
+        other.uid: other.spec.circuit.max_booting
+        for other in others
+        if other.spec.circuit and other.spec.circuit.name == circuit.name
     }
     limit = min([circuit.max_booting, *limits.values()])
     message = (

@@ -95,6 +95,7 @@ def test_random_chaos_leaves_no_machine_stuck_or_wrongly_powered(cluster, seed):
         cluster.run(rng.choice((0, 0.1, 0.5, 2, 20)))
         cluster.record_target_size()
     chaos.stop_denying()
+    chaos.fix_damaged_records()
     action_log = "\n".join(chaos.action_log)
     cluster.until(
         "every slot has settled", lambda: all(is_settled(cluster, name) for name in MACHINES), within=4 * 3600

@@ -108,15 +108,15 @@ def test_abandon_annotation_clears_pending_shutdown(cluster):
 
 
 @pytest.mark.exhaustive
-def test_unused_and_idle_slots_have_no_finalizers(cluster):
+def test_unused_and_idle_slots_only_have_the_finalizer_that_saves_their_settings(cluster):
     cluster.add_machine()
     cluster.run(60)
-    assert not cluster.slot().metadata.finalizers
+    assert cluster.slot().metadata.finalizers == [names.FINALIZER_SAVE]
     claim = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(claim)
     cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     cluster.run(60)
-    assert not cluster.slot().metadata.finalizers
+    assert cluster.slot().metadata.finalizers == [names.FINALIZER_SAVE]
 
 
 @pytest.mark.exhaustive
@@ -129,13 +129,13 @@ def test_unneeded_finalizers_are_removed_and_lost_pending_shutdown_is_carried_ou
     annotate(cluster, **{Boot.annotation: None})
     cluster.start()
     cluster.run(60)
-    assert not cluster.slot("n").metadata.finalizers
+    assert cluster.slot("n").metadata.finalizers == [names.FINALIZER_SAVE]
     assert cluster.phase(claim) == "ready"
     cluster.delete_claim(claim)
     cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     cluster.run(60)
     assert cluster.commands() == ["on", "off"]
-    assert not cluster.slot().metadata.finalizers
+    assert cluster.slot().metadata.finalizers == [names.FINALIZER_SAVE]
 
 
 @pytest.mark.exhaustive

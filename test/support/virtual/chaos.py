@@ -16,9 +16,12 @@ import orjson
 from homelab_api import names
 from homelab_api.core import CoreNode, Job
 from homelab_api.v2alpha1 import Node, NodeClaim
+from homelab_autoscaler.actions import modes
+from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import ApiError, MergePatch
 from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
+from homelab_autoscaler.slot.unreadable import why_unreadable
 
 if TYPE_CHECKING:
     import random
@@ -85,12 +88,22 @@ class ChaosMonkey:
 
     def act(self) -> None:
         """Apply one random action to a random slot. It may find nothing to change."""
+        self.fix_damaged_records()
         action = self._rng.choice(ACTIONS)
         slot = self._rng.choice(self._slots)
         with contextlib.suppress(ApiError):  # The object is already gone, or the write was rejected.
             description = action(self, slot)
             if description:
                 self.action_log.append(f"{self._cluster.seconds:7.1f} {slot}: {description}")
+
+    def fix_damaged_records(self) -> None:
+        """Do what the operator advises for each machine that it has frozen because of an invalid annotation."""
+        for name in self._slots:
+            advice = why_unreadable(self._cluster.slot(name))
+            if removal := re.search(r"`kubectl annotate .* (\S+)-`", advice):
+                self._annotate(name, {removal[1]: None})
+            elif advice:
+                modes.set_auto(Actor(self._cluster.client, self._cluster.clock), self._cluster.slot(name))
 
     def stop_denying(self) -> None:
         """Stop denying requests."""

@@ -320,7 +320,7 @@ def _removal_was_attempted(pod: JsonObject, before: datetime, state: ReplayState
 class NoReclaimWithoutPowerButton(GroundTruthMonitor):
     """The operator reclaims a machine for its owner only if the owner powered it on, or rebooted it while idle.
 
-    In a pool that adopts machines, a machine whose slot was never used is adopted instead, unless its
+    In a pool that adopts machines, a machine that was never claimed or shut down is adopted instead, unless its
     schedule or a power cut forbids claims.
     """
 
@@ -332,7 +332,7 @@ class NoReclaimWithoutPowerButton(GroundTruthMonitor):
         if (entry.after or {})["spec"].get("source") != "PowerButton" or not state.author(entry):
             return
         facts = self.facts[entry.name]
-        adopts = (group_of(entry.name, state) or {}).get("spec", {}).get("adoptRunningMachines")
+        adopts = (group_of(entry.name, state) or {}).get("spec", {}).get("adoptRunningMachines", True)
         may_claim = not self.is_outside_window(entry.name, entry.at, state) and not is_shed(entry.name, state)
         if not (facts.button_pressed or facts.rebooted_while_idle or self.runs_reclaimed_boot(entry.name, state)):
             yield f"machine {entry.name} was reclaimed for its owner although a Job powered it on"
