@@ -1,6 +1,6 @@
 """Overrides a schedule once. An override expires automatically."""
 
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
@@ -26,6 +26,8 @@ if TYPE_CHECKING:
 
 _MAX_PATCH_ATTEMPTS: Final = 5
 """Attempts to write an override. The operator may update the object between the read and the write."""
+_NO_OVERRIDE: Final = ScheduleOverride(datetime(2000, 1, 1, tzinfo=UTC), open=False)
+"""Replaces a saved override. It ended so long ago that it has no effect, even if the clock is set back."""
 
 
 def parse_extension(field: str, text: str) -> timedelta:
@@ -105,7 +107,7 @@ def _apply_override(
                 f'cannot override schedule "{machine.name}", because it is disabled. Set {fields} to true.'
             )
         if new_override is None and machine.spec.slot_ref and not is_restored(machine):
-            new_override = ScheduleOverride(now, open=False)  # It has ended, and replaces a saved one.
+            new_override = _NO_OVERRIDE
         if new_override is None and ANNOTATION_OVERRIDE not in annotations:
             return machine
         text = None if new_override is None else format_override(new_override)

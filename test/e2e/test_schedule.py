@@ -62,7 +62,8 @@ def test_schedule_shows_timeline_and_sets_and_clears_override(bare_sandbox):
     assert "Now: closed, with no change in the next 400 days." in skipped.stdout
 
     following = lab.cli("schedule", "office", "--follow")
-    assert override_annotation(lab, "office") is None
+    # No operator has seen the schedule, so an override that has ended replaces any saved one.
+    assert override_annotation(lab, "office") == "2000-01-01T00:00:00Z/off"
     assert following.stdout.startswith('schedule "office" follows its normal hours again')
     state = json.loads(lab.cli("schedule", "office", "-o", "json").stdout)
     assert (state["open"], state["nextChange"]) == (True, f"{end:%Y-%m-%dT}00:00:00Z")
