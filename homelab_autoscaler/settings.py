@@ -75,6 +75,8 @@ class Constants(BaseModel):
     """Maximum age of the slot data used to create a claim."""
     mass_failure_window: float = 120.0
     """Heartbeats lost within this period count as one mass failure."""
+    clock_settle_time: float = 120.0
+    """How long the cluster's clock has to run steadily before the operator acts on it."""
     ups_poll: float = 2.0
     """Interval for reading a UPS."""
     machine_poll: float = 1.0

@@ -127,7 +127,7 @@ class Dependencies:
         self.circuit_lock = threading.Lock()
 
         # Readers.
-        reader_args = (self.heartbeats, clock, settings.power_off_wait, IdentityChecker.from_cache(cache))
+        reader_args = (self.heartbeats, clock, settings, IdentityChecker.from_cache(cache))
         self.snapshots = CachedSnapshotReader(cache, *reader_args, probed_slots=self.probed_slots, saved=self.saved)
         self.uncached_snapshots = UncachedSnapshotReader(
             client, *reader_args, cached_slots=self.cached.slots, probed_slots=self.probed_slots, saved=self.saved

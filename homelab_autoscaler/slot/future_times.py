@@ -11,8 +11,6 @@ if TYPE_CHECKING:
 
 TOLERANCE: Final = timedelta(minutes=5)
 """The clocks of a cluster differ slightly, and a smaller error delays a timer only by that much."""
-SETTLE_TIME: Final = timedelta(minutes=2)
-"""How long a clock has to run steadily before the operator acts on it."""
 NOT_EVENTS: Final = frozenset(
     {
         *("until", "startup_until", "deadline_at", "claim_expires_at"),  # Ends, which are in the future anyway.

@@ -113,7 +113,7 @@ def _explain_machine(cluster: Cluster, name: str) -> Explanation:
     heartbeat = HeartbeatTracker(client, clock, settings.heartbeat_timeout)
     slots = client.list(Node, target.namespace).items
     identities = IdentityChecker.from_lists(slots, client.list(CoreNode).items)
-    reader = UncachedSnapshotReader(client, heartbeat, clock, settings.power_off_wait, identities)
+    reader = UncachedSnapshotReader(client, heartbeat, clock, settings, identities)
 
     def read(slot: Node) -> SlotSnapshot | None:
         snapshot = reader.read(slot.namespace, slot.name)

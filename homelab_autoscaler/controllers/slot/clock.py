@@ -1,12 +1,13 @@
 """The step that corrects a slot's stored times after a wrong clock. See docs/design/clocks.md."""
 
+from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle.rules import clock_repair
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.runtime import patch_metadata, steady_for
-from homelab_autoscaler.slot.future_times import SETTLE_TIME, rewound
+from homelab_autoscaler.slot.future_times import rewound
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
@@ -24,8 +25,9 @@ def correct_times(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepR
         return stop_and_requeue(deps, snapshot)
     plan = clock_repair.plan_slot_rewind(snapshot)
     annotations = clock_repair.rewound_annotations(snapshot, plan, deps.settings)
-    if steady < SETTLE_TIME:  # The stored times may be right, and the clock behind.
-        return StepResult(snapshot.now + SETTLE_TIME - steady) if plan or annotations else CONTINUE
+    remaining = timedelta(seconds=deps.settings.clock_settle_time) - steady
+    if remaining > timedelta():  # The stored times may be right, and the clock behind.
+        return StepResult(snapshot.now + remaining) if plan or annotations else CONTINUE
     if annotations:
         slot = patch_metadata(deps.client, slot, {"annotations": annotations})
     if plan:

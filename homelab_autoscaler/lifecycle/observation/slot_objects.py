@@ -1,6 +1,7 @@
 """The objects of one slot, and what they show about its pool, its Node and its owner. `SlotSnapshot` builds on them."""
 
 from dataclasses import dataclass, field
+from datetime import timedelta
 from functools import cached_property
 from typing import TYPE_CHECKING
 
@@ -34,7 +35,7 @@ from homelab_autoscaler.slot.freeze import (
     find_active_freeze,
     find_machine_freeze,
 )
-from homelab_autoscaler.slot.future_times import SETTLE_TIME, is_far_ahead
+from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.leftovers import describe_leftover
 from homelab_autoscaler.slot.power_cut import PowerCut, find_power_cut, unclaimed_since_resume
 from homelab_autoscaler.slot.power_off_command import PowerOffCommand
@@ -50,7 +51,7 @@ from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
-    from datetime import datetime, timedelta
+    from datetime import datetime
 
     from homelab_api.core import CoreNode, Job, NodeCondition
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
@@ -77,6 +78,7 @@ class SlotObjects:
         awaits_probe: `status.probe` is not the latest result of this process, for example after a restart.
         dependent_names: The other slots that list this slot in `spec.dependsOn`.
         clock_jump: The latest large jump of the cluster's clock that this process has seen.
+        clock_settle_time: For how many seconds that jump freezes the machine.
         restore_freeze: Applies while a saved setting may be missing from the slot, its pool or its schedule.
     """
 
@@ -94,6 +96,7 @@ class SlotObjects:
     awaits_probe: bool = False
     dependent_names: tuple[str, ...] = ()
     clock_jump: ClockJump | None = None
+    clock_settle_time: float = 0.0
     restore_freeze: ActiveFreeze | None = None
 
     # The slot, its claims and its pool
@@ -191,13 +194,13 @@ class SlotObjects:
                 f"{format_time(latest)}, which is in the future"
             )
             return ActiveFreeze(FreezeCause.TIME_IN_FUTURE, message)
-        if jump is None or self.now >= jump.after + SETTLE_TIME:
+        if jump is None or self.now >= (until := jump.after + timedelta(seconds=self.clock_settle_time)):
             return None
         message = (
             f"machine {slot.name} is frozen for two minutes, because the cluster's clock has jumped from "
             f"{format_time(jump.before)} to {format_time(jump.after)}"
         )
-        return ActiveFreeze(FreezeCause.CLOCK_CHANGED, message, jump.after + SETTLE_TIME, min(jump.before, jump.after))
+        return ActiveFreeze(FreezeCause.CLOCK_CHANGED, message, until, min(jump.before, jump.after))
 
     @cached_property
     def keep_off(self) -> Off | None:

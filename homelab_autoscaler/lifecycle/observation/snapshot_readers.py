@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.observation.identity import IdentityChecker
     from homelab_autoscaler.runtime import Cache, Client, Clock, Lister
     from homelab_autoscaler.saved.keeper import SettingsKeeper
+    from homelab_autoscaler.settings import Settings
 
 
 INDEX_SLOT: Final = "slot"
@@ -139,7 +140,7 @@ class CachedSnapshotReader:
         cache: Cache,
         heartbeats: HeartbeatTracker,
         clock: Clock,
-        power_off_wait: float,
+        settings: Settings,
         identity_checker: IdentityChecker,
         *,
         probed_slots: ProbedSlots | None = None,
@@ -156,7 +157,7 @@ class CachedSnapshotReader:
         self._schedules = cache.lister(ScheduledMachine)
         self._heartbeats = heartbeats
         self._clock = clock
-        self._power_off_wait = power_off_wait
+        self._settings = settings
 
     def read(self, namespace: str, name: str, *, include_deleted: bool = False) -> SlotSnapshot | None:
         """See `SnapshotReader.read`."""
@@ -178,7 +179,8 @@ class CachedSnapshotReader:
             heartbeat=read_heartbeat(self._heartbeats, claim, node),
             now=self._clock.now(),
             clock_jump=last_jump(self._clock),
-            power_off_wait=self._power_off_wait,
+            clock_settle_time=self._settings.clock_settle_time,
+            power_off_wait=self._settings.power_off_wait,
             identity=self.identity_checker.check(slot, node),
             schedules=schedules,
             restore_freeze=self._saved.find_freeze(slot, group, *schedules) if self._saved else None,
@@ -195,7 +197,7 @@ class UncachedSnapshotReader:
         client: The API client.
         heartbeats: The shared heartbeat tracker.
         clock: The operator's clock.
-        power_off_wait: The settle time after a shutdown Job, in seconds.
+        settings: The operator's settings.
         identity_checker: Checks the machine's identity. It needs all slots and Nodes, so it may use caches.
         probed_slots: The results of this process. With None, the stored `status.probe` is trusted.
         saved: Knows whether saved settings are missing. With None, the objects count as complete.
@@ -207,7 +209,7 @@ class UncachedSnapshotReader:
         client: Client,
         heartbeats: HeartbeatTracker,
         clock: Clock,
-        power_off_wait: float,
+        settings: Settings,
         identity_checker: IdentityChecker,
         *,
         probed_slots: ProbedSlots | None = None,
@@ -219,7 +221,7 @@ class UncachedSnapshotReader:
         self.identity_checker = identity_checker
         self._heartbeats = heartbeats
         self._clock = clock
-        self._power_off_wait = power_off_wait
+        self._settings = settings
 
     def read(self, namespace: str, name: str, *, include_deleted: bool = False) -> SlotSnapshot | None:
         """See `SnapshotReader.read`.
@@ -246,7 +248,8 @@ class UncachedSnapshotReader:
             reclaim=get_or_none(self._client, NodeReclaim, name, namespace),
             now=self._clock.now(),
             clock_jump=last_jump(self._clock),
-            power_off_wait=self._power_off_wait,
+            clock_settle_time=self._settings.clock_settle_time,
+            power_off_wait=self._settings.power_off_wait,
             identity=self.identity_checker.check(slot, node),
             schedules=schedules,
             awaits_probe=_awaits_probe(slot, self._probed_slots),

@@ -32,7 +32,7 @@ def start_job(cluster, command, **script):
 def explain_output(cluster):
     heartbeat = HeartbeatTracker(cluster.client, cluster.clock, 40)
     snapshot = UncachedSnapshotReader(
-        cluster.client, heartbeat, cluster.clock, 60, IdentityChecker.from_lists([], [])
+        cluster.client, heartbeat, cluster.clock, Settings(), IdentityChecker.from_lists([], [])
     ).read("lab", "m")
     return format_explanation(explain_slot(snapshot, Settings(), CommandBuilder()), snapshot.now, verbose=True)
 
