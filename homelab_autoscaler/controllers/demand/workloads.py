@@ -161,6 +161,7 @@ class Workloads:
         """
         listed, now = self._listed, self._clock.monotonic()
         if listed is None or uncached or now - listed[0] >= self._retry_seconds:
+            objects: dict[type[KubeObject], Sequence[Any]]
             try:
                 objects = {kind: self._client.list(kind).items for kind in _MOUNT_KINDS}
             except ApiError:

@@ -6,6 +6,8 @@ from virtual.denials import RBAC_DENIAL, RequestDenier, RequestPattern
 from virtual.queries import is_off_and_idle, job_commands
 
 from homelab_api.v2alpha1 import SlotCondition
+from homelab_autoscaler.actions import modes
+from homelab_autoscaler.actions.base import Actor
 
 pytestmark = pytest.mark.faults
 
@@ -64,7 +66,7 @@ def test_claim_takes_a_denied_shutdown_back(cluster, denied, claimed):
 
 
 @pytest.mark.exhaustive
-def test_forced_drain_ends_at_timeout_when_listing_pods_is_denied(cluster):
+def test_only_a_forced_shutdown_continues_when_listing_pods_is_denied(cluster):
     cluster.apply_group(drain={"timeout": "120s", "onTimeout": "Force"})
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -72,6 +74,9 @@ def test_forced_drain_ends_at_timeout_when_listing_pods_is_denied(cluster):
     cluster.delete_claim(claim)
     cluster.run(60)
     assert RBAC_DENIAL.message in cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED).message
+    cluster.run(200)
+    assert job_commands(cluster) == ["on"], "a pod may have mounted a share of the node"
+    modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
     cluster.until("off", lambda: is_off_and_idle(cluster, expect_node_deleted=False), within=400)
     assert job_commands(cluster) == ["on", "off"]
     assert cluster.condition(cluster.slot(), SlotCondition.NODE_KEPT).reason == "StorageUnknown"

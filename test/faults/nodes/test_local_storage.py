@@ -6,6 +6,8 @@ from virtual.pending_pods import NEVER_SCHEDULED, create_pending_pod
 
 from homelab_api.core import CoreNode, CSINode, PersistentVolume
 from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.actions import modes
+from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -117,7 +119,11 @@ def test_pool_setting_overrides_storage(cluster, setting, add_storage, expected)
 @pytest.mark.parametrize("path", [".*/persistentvolumes", ".*/csinodes/.*"])
 def test_node_is_kept_if_storage_cannot_be_checked(cluster, path):
     deny_reads(cluster, path)
-    power_off(cluster, boot(cluster))
+    boot(cluster)
+    # An ordinary shutdown waits while the volumes are unknown, because one of them may be a share of this node.
+    modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
+    cluster.until("the claim is gone", lambda: not cluster.claims(), step=5)
+    assert cluster.power() == "off"
     assert outcome(cluster) == (True, "StorageUnknown")
 
 

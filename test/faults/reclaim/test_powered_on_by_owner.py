@@ -77,6 +77,8 @@ def reboot_and_close_window(cluster, claim):
 def corrupt_record_and_close_window(cluster, claim):
     cluster.annotate(cluster.slot(), {Boot.annotation: '{"manual": ["no"]}'})
     close_window(cluster, claim)
+    cluster.run(30)
+    cluster.annotate(cluster.slot(), {Boot.annotation: None})  # The fix that the frozen machine's status names.
 
 
 @pytest.mark.exhaustive

@@ -156,7 +156,7 @@ class TestDrain:
         fail_requests(cluster, "GET", "/api/v1/pods")
         trigger_shutdown(cluster, claim)
         run_to(cluster, 21)
-        assert event_times(cluster, "DrainForced") == event_times(cluster, "ShutdownStarted") == [20]
+        assert event_times(cluster, "DrainForced") == [20]
 
     @pytest.mark.exhaustive
     @pytest.mark.parametrize(("timeout", "power_off_at"), [("3s", 8), ("0s", 0)])

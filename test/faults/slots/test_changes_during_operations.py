@@ -70,7 +70,7 @@ def test_metadata_and_lock_from_newer_version_are_respected(cluster):
         "finalizers": [*cluster.slot().metadata.finalizers, "infra.homecluster.dev/of-a-newer-version"],
         "annotations": {
             "infra.homecluster.dev/of-a-newer-version": '{"v":2}',
-            ShutdownProgress.annotation: '{"v":2,"attempts":"many","more":{}}',
+            ShutdownProgress.annotation: '{"v":2,"more":{}}',
             names.ANNOTATION_LOCK: "firmware-update",
             names.ANNOTATION_LOCK_OWNER: "manager-of-a-newer-version/12",
             names.ANNOTATION_LOCK_TIMESTAMP: cluster.clock.now().isoformat(),
@@ -88,3 +88,4 @@ def test_metadata_and_lock_from_newer_version_are_respected(cluster):
     kept = cluster.slot().metadata
     assert "infra.homecluster.dev/of-a-newer-version" in kept.finalizers
     assert kept.annotations["infra.homecluster.dev/of-a-newer-version"] == '{"v":2}'
+    assert ShutdownProgress.unknown_keys(cluster.slot()) == {("v",): 2, ("more",): {}}

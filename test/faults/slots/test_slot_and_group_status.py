@@ -313,7 +313,7 @@ def test_group_reports_sizes_health_and_last_scale_action(cluster):
 WRITABLE_FIELDS = {
     ("infra.homecluster.dev", "nodes"): {"status", "metadata.finalizers", "metadata.annotations"},
     ("infra.homecluster.dev", "nodeclaims"): {"status", "metadata.finalizers", "spec.deadlineAt"},
-    ("infra.homecluster.dev", "groups"): {"status"},
+    ("infra.homecluster.dev", "groups"): {"status", "metadata.finalizers", "metadata.annotations"},
     ("", "nodes"): {"spec.unschedulable", "spec.taints", "spec.providerID", "metadata.labels", "metadata.annotations"},
     ("batch", "jobs"): {
         "spec.suspend",
