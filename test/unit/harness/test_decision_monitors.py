@@ -28,7 +28,8 @@ EVICTION = "/api/v1/namespaces/lab/pods/app/eviction"
 
 
 def with_owner():
-    return HistoryBuilder().put("slot", "m", by="", spec=OWNER)
+    history = HistoryBuilder().put("group", "pool", by="", spec={"adoptRunningMachines": False})
+    return history.put("slot", "m", by="", spec=OWNER)
 
 
 def comes_up(history):
@@ -95,7 +96,7 @@ def with_pod(history, **metadata):
 
 
 def adopting():
-    return with_owner().put("group", "pool", by="", spec={"adoptRunningMachines": True})
+    return HistoryBuilder().put("group", "pool", by="", spec={}).put("slot", "m", by="", spec=OWNER)
 
 
 def detects(monitor, history, **options):
