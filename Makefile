@@ -178,10 +178,13 @@ SAMPLE := $(CI)
 
 TOOLS := servers real-server chosen-server helm chromium prometheus
 
+.PHONY: tools
+tools: $(TOOLS) $(INSTALLED)-chart
+
 # Run the targets in CHECKS, four at a time. List the longest first. make postpones a target that has a phony
 # prerequisite, so the tools are installed first and then marked as up to date.
 .PHONY: parallel-checks
-parallel-checks: $(TOOLS) $(INSTALLED)-chart
+parallel-checks: tools
 	@$(MAKE) --no-print-directory --jobs=4 --output-sync=target --keep-going $(TOOLS:%=--assume-old=%) $(CHECKS)
 
 # Run the end-to-end tests on the sandbox or your own cluster (see docs/contributing/e2e.md).

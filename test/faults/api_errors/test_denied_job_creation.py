@@ -10,6 +10,7 @@ POLICY = DENIAL_RESPONSES["policy"]
 
 
 @pytest.mark.slow
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     "pattern",
     [

@@ -55,6 +55,7 @@ def test_denied_shutdown_is_reported_and_continues_when_it_is_allowed(cluster, d
 
 
 @pytest.mark.slow
+@pytest.mark.matrix
 @DENIALS
 def test_claim_takes_a_denied_shutdown_back(cluster, denied, claimed):
     shut_down_until_denied(cluster, denied, claimed=claimed)

@@ -66,6 +66,7 @@ def request_for_schedule(cluster):
 
 
 @pytest.mark.slow
+@pytest.mark.matrix
 @pytest.mark.parametrize("request_machine", [request_for_pod, request_for_min_size, request_for_schedule])
 def test_source_gets_machine_back_only_when_mode_off_expires(cluster, request_machine):
     request_machine(cluster)

@@ -228,6 +228,7 @@ class TestOneClaim:
 
 
 @pytest.mark.slow
+@pytest.mark.matrix
 @pytest.mark.parametrize("first", [Call.MANUAL, Call.DEPENDENCY, Call.MANUAL_POWER_ON])
 def test_running_machine_is_adopted_although_another_request_comes_first(cluster, first):
     cluster.kill_operator()
@@ -478,6 +479,7 @@ class TestPrecedence:
         assert cluster.commands() == ["on"]
 
     @pytest.mark.slow
+    @pytest.mark.matrix
     @pytest.mark.parametrize("cause", OVERRULES)
     def test_overruled_on_counts_again_afterwards(self, cluster, cause):
         begin, end = OVERRULES[cause]
@@ -554,6 +556,7 @@ def test_hung_adopted_machine_is_powered_off_when_its_window_closes(cluster):
 @pytest.mark.slow
 @pytest.mark.parametrize("untested", [False, True], ids=["adopted", "untested"])
 class TestRequestsThatDoNotWake:
+    @pytest.mark.matrix
     def test_request_outlasts_a_long_reboot_without_a_power_command(self, cluster, untested):
         add_running_machine(cluster, untested=untested)
         before = sources(cluster)
@@ -563,6 +566,7 @@ class TestRequestsThatDoNotWake:
         wait_until_ready(cluster)
         assert (sources(cluster), job_commands(cluster)) == (before, [])
 
+    @pytest.mark.matrix(short=2)
     @pytest.mark.parametrize("end", ["power cut", "off", "auto"])
     def test_hung_machine_is_powered_off_only_when_it_is_no_longer_wanted(self, cluster, untested, end):
         add_running_machine(cluster, untested=untested, **POWER_CUT_POOL)
@@ -578,6 +582,7 @@ class TestRequestsThatDoNotWake:
         wait_until_off(cluster)
         assert job_commands(cluster) == ["off"]
 
+    @pytest.mark.matrix
     @pytest.mark.parametrize("seconds", [60, 1200], ids=["ready claim", "failed claim"])
     def test_machine_whose_node_is_deleted_gets_no_power_command(self, cluster, untested, seconds):
         add_running_machine(cluster, untested=untested)
@@ -589,6 +594,7 @@ class TestRequestsThatDoNotWake:
         wait_until_ready(cluster)
         assert not job_commands(cluster)
 
+    @pytest.mark.matrix
     def test_request_follows_a_machine_that_is_renamed_while_it_is_down(self, cluster, untested):
         add_running_machine(cluster, untested=untested)
         lose_power(cluster, 1200)
@@ -597,6 +603,7 @@ class TestRequestsThatDoNotWake:
         cluster.press_power_button()
         assert (wait_until_ready(cluster).status.node_name, job_commands(cluster)) == ("node-new", [])
 
+    @pytest.mark.matrix
     def test_machine_is_powered_on_once_after_a_power_cut(self, cluster, untested):
         add_running_machine(cluster, untested=untested, **POWER_CUT_POOL)
         cluster.ups.report(LOW_BATTERY)
@@ -606,6 +613,7 @@ class TestRequestsThatDoNotWake:
         lose_power(cluster, 1200)
         assert job_commands(cluster) == ["off", "on"]
 
+    @pytest.mark.matrix
     def test_machine_is_powered_on_if_the_power_cut_ends_during_its_shutdown(self, cluster, untested):
         with network_card(cluster, "m"):
             cluster.restart()
@@ -618,6 +626,7 @@ class TestRequestsThatDoNotWake:
             lose_power(cluster, 120)
         assert job_commands(cluster) == ["off", "on"]
 
+    @pytest.mark.matrix
     def test_request_outlasts_a_timed_claim(self, cluster, untested):
         add_running_machine(cluster, untested=untested)
         before = sources(cluster)
@@ -625,6 +634,7 @@ class TestRequestsThatDoNotWake:
         cluster.run(120)
         assert (sources(cluster), job_commands(cluster)) == (before, [])
 
+    @pytest.mark.matrix
     def test_request_takes_the_drain_back_when_off_ends(self, cluster, untested):
         add_running_machine(cluster, untested=untested)
         block_drain(cluster)
@@ -634,6 +644,7 @@ class TestRequestsThatDoNotWake:
         wait_until_ready(cluster)
         assert job_commands(cluster) == []
 
+    @pytest.mark.matrix(short=2)
     @pytest.mark.parametrize("end", ["auto m", "off m --for 3m", "delete"])
     def test_request_does_not_return_after_a_user_has_powered_the_machine_off(self, cluster, untested, end):
         add_running_machine(cluster, untested=untested, manualPowerOn={"keepFor": "2h"})
@@ -647,6 +658,7 @@ class TestRequestsThatDoNotWake:
         wait_until_ready(cluster)
         assert sources(cluster) == {Call.MANUAL_POWER_ON}
 
+    @pytest.mark.matrix
     def test_machine_is_left_to_the_owner_who_powers_it_on(self, cluster, untested):
         add_running_machine(cluster, untested=untested, slot={"killIfCommands": ["game"]})
         lose_power(cluster, 900)

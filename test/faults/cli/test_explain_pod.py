@@ -61,6 +61,7 @@ def test_machine_that_anti_affinity_excludes_has_a_reason_and_a_fix(cluster, cli
 
 
 @pytest.mark.slow
+@pytest.mark.matrix(short=2)
 @pytest.mark.parametrize(
     ("pool", "pod", "reason", "fix"),
     [

@@ -172,6 +172,7 @@ BLOCKERS = {
 
 
 @pytest.mark.slow
+@pytest.mark.matrix(short=2)
 @pytest.mark.parametrize("expected_error", BLOCKERS)
 def test_failed_precondition_is_reported_and_nothing_is_written(adopted_cluster, expected_error):
     adopted_cluster.create_pod("free-to-go")

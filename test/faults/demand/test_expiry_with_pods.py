@@ -66,6 +66,7 @@ def test_booting_claim_that_expires_during_an_operator_outage_evicts_no_pod(clus
     assert_stays_on_until_its_pod_ends(cluster)
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("fault", ["none", "taint", "hung kubelet", "outage"])
 def test_claim_that_expires_on_a_machine_that_was_already_on_evicts_no_pod(cluster, fault):
     claim_running_machine(cluster)

@@ -92,6 +92,7 @@ def test_idle_machine_powers_off_after_its_service_failed_to_start(cluster):
     expect_power_off(cluster, within=300)
 
 
+@pytest.mark.matrix(short=2)
 @pytest.mark.parametrize(
     ("output", "check"),
     [
@@ -119,6 +120,7 @@ def test_forced_shutdown_ignores_use_that_a_custom_check_reports_without_depende
     expect_power_off(cluster)
 
 
+@pytest.mark.matrix
 @SHUTDOWNS
 @pytest.mark.parametrize("is_host", [False, True])
 def test_check_that_never_answers_delays_forced_shutdown_only_on_a_host(cluster, is_host, shutdown):
@@ -128,6 +130,7 @@ def test_check_that_never_answers_delays_forced_shutdown_only_on_a_host(cluster,
     expect_no_power_off(cluster) if is_host else expect_power_off(cluster, within=36)
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("fault", [{"output": FAILURE}, {"is_connected": False}, {"hangs": True}], ids=str)
 def test_reported_guest_outlasts_failed_checks_a_claim_and_a_restart(cluster, fault):
     claim = start(cluster)
@@ -146,6 +149,7 @@ def test_reported_guest_outlasts_failed_checks_a_claim_and_a_restart(cluster, fa
     expect_power_off(cluster, within=100)
 
 
+@pytest.mark.matrix
 @SHUTDOWNS
 @pytest.mark.parametrize("is_forced", [False, True])
 def test_guest_that_starts_just_before_the_job_stops_it(cluster, shutdown, is_forced):

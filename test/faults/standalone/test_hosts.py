@@ -87,6 +87,7 @@ def wait_for_pod(cluster, node):
 
 
 @pytest.mark.slow
+@pytest.mark.matrix
 @BOTH_KINDS
 def test_host_boots_first_and_stops_last_on_the_same_circuit(cluster, kind):
     circuit = {"circuit": {"name": "rack", "maxBooting": 1}}
@@ -252,6 +253,7 @@ def test_deleting_slots_leaves_guest_and_host_on(cluster, kind, deleted):
 
 
 @pytest.mark.slow
+@pytest.mark.matrix
 @BOTH_KINDS
 @pytest.mark.parametrize("end", ["the slot returns", "the record is removed"])
 def test_idle_host_stays_on_for_a_running_dependent_whose_slot_was_deleted(cluster, kind, end):
@@ -300,6 +302,7 @@ def test_host_powers_off_if_its_dependent_was_off_when_that_slot_was_deleted(clu
 
 
 @pytest.mark.slow
+@pytest.mark.matrix
 @BOTH_KINDS
 def test_power_cut_stops_host_last_and_starts_it_first(cluster, kind):
     for pool in ("pool", "hosts"):
@@ -488,6 +491,7 @@ def test_host_stays_on_for_guest_when_its_own_claim_expires(cluster, kind):
 
 
 @pytest.mark.slow
+@pytest.mark.matrix
 @BOTH_KINDS
 def test_guest_that_starts_with_its_host_is_used_without_delay(cluster, kind):
     add_host(cluster, kind)

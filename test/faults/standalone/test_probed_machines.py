@@ -87,6 +87,7 @@ def test_machine_in_use_stays_on(cluster):
     wait_for_status(cluster, "Off")
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("fault", ["silent", "not_ready"])
 @pytest.mark.parametrize("minutes", [None, 120])
 def test_boot_timeout_causes_no_power_off(cluster, fault, minutes):

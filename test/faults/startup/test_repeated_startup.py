@@ -393,6 +393,7 @@ def wake_jobs(cluster):
 
 
 @pytest.mark.slow
+@pytest.mark.matrix
 @pytest.mark.usefixtures("card")
 @pytest.mark.parametrize("slot", [wake_on_lan_slot_spec(), redfish_slot_spec("m")], ids=["packet", "BMC"])
 @pytest.mark.parametrize("is_node", [True, False])
@@ -411,6 +412,7 @@ def test_claimed_machine_that_goes_down_is_woken_under_the_same_claim(cluster, s
 
 
 @pytest.mark.slow
+@pytest.mark.matrix
 @pytest.mark.usefixtures("card")
 @pytest.mark.parametrize("announces", [False, True])
 @pytest.mark.parametrize("stop_seconds", [300, 420])
@@ -489,6 +491,7 @@ def fill_circuit(cluster, *, is_set):
 
 
 @pytest.mark.slow
+@pytest.mark.matrix
 @pytest.mark.parametrize("obstacle", [freeze, run_on_battery, fill_circuit])
 def test_startup_is_repeated_only_after_what_forbids_a_startup_has_ended(cluster, obstacle):
     cluster.add_machine(slot=redfish_slot_spec("m") | {"circuit": {"name": "garage", "maxBooting": 1}})
@@ -554,6 +557,7 @@ def test_failed_boot_is_followed_by_a_power_cycle_only_if_a_device_controls_the_
 
 
 @pytest.mark.slow
+@pytest.mark.matrix
 @pytest.mark.parametrize(("owner_boots", "loses_power"), [(True, True), (True, False), (False, True)])
 def test_machine_with_an_owner_is_reclaimed_only_if_it_still_runs_the_owners_boot(cluster, owner_boots, loses_power):
     cluster.add_machine(slot=redfish_slot_spec("m") | {"killIfCommands": ["game"]}, on=owner_boots)
