@@ -10,6 +10,7 @@ pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
 WARNING = "Warning: the operator is not running"
 
 
+@pytest.mark.slow
 def test_commands_warn_only_while_the_operator_is_stopped(cluster, pool):
     cluster.start_operator()
     slot = cluster.add_machine(pool, "watched")

@@ -91,6 +91,7 @@ def test_users_request_outlasts_a_power_cut_unless_a_claimer_ends_it(cluster, po
     assert (cluster.commands(kept), cluster.commands(discarded)) == (["on", "off", "on"], ["on", "off"])
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("operator")
 def test_maintenance_wake_is_recorded_extended_by_a_cordon_and_ends(cluster, pool):
     (slot,) = add_pool(cluster, pool, "maintained", 1)

@@ -77,6 +77,7 @@ def boot(cluster, pool, name):
     return slot, f"node-{slot}", claim
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("webhook_down")
 def test_operator_starts_and_drains_with_deep_claim_node_and_pods(cluster, pool):
     slot = cluster.add_machine(pool, "deep", on=True)

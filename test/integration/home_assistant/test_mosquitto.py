@@ -118,6 +118,7 @@ def test_bad_commands_change_nothing(lab, broker, home, start_bridge):
     assert "retained commands are ignored" in bridge.log()
 
 
+@pytest.mark.exhaustive
 def test_flood_ends_with_the_last_command_and_causes_few_actions(lab, home, start_bridge):
     bridge = start_bridge()
     topic = home.command_topic(lab.machine, "mode")
@@ -128,6 +129,7 @@ def test_flood_ends_with_the_last_command_and_causes_few_actions(lab, home, star
     assert bridge.log().count("command done") < 300
 
 
+@pytest.mark.exhaustive
 def test_short_wake_does_not_replace_a_longer_one_that_arrived_just_before(lab, home, start_bridge):
     start_bridge()
     topic = home.command_topic(lab.machine, "wake-for")
@@ -137,6 +139,7 @@ def test_short_wake_does_not_replace_a_longer_one_that_arrived_just_before(lab, 
     assert StoredRequests.read(lab.slot).on.until > lab.pool.clock.now() + timedelta(hours=1)
 
 
+@pytest.mark.exhaustive
 def test_forged_messages_are_overwritten_and_their_cleanup_is_limited(lab, home, start_bridge):
     length = 10_000
     limit = MAX_STORED_TOPICS_LENGTH // length
@@ -277,6 +280,7 @@ def test_idle_bridge_is_silent_until_home_assistant_or_the_broker_restarts(lab, 
         restarted.send(lab.machine, "mode", "on", "Done")
 
 
+@pytest.mark.exhaustive
 def test_tls_login_and_acl_problems_are_logged_and_fixed_without_a_restart(lab, broker, start_bridge, tmp_path):
     (credentials := tmp_path / "credentials").mkdir()
     (credentials / "ca.crt").write_text(broker.stranger)
@@ -295,6 +299,7 @@ def test_tls_login_and_acl_problems_are_logged_and_fixed_without_a_restart(lab, 
         home.until_state(lab.machine, mode="auto")
 
 
+@pytest.mark.exhaustive
 def test_two_clusters_share_a_broker_and_a_read_only_one_executes_nothing(lab, broker, home, start_bridge):
     bridges = [start_bridge("--cluster-name=a"), start_bridge("--cluster-name=a-b", controls=())]
     home.until(lambda: list(home.retained.values()).count("online") == 2)
@@ -315,6 +320,7 @@ def test_two_clusters_share_a_broker_and_a_read_only_one_executes_nothing(lab, b
     home.until(lambda: not home.retained)
 
 
+@pytest.mark.exhaustive
 def test_copy_with_the_same_uids_stops_and_stays_stopped_while_the_original_restarts(lab, home, start_bridge):
     original, port = start_bridge(), free_port()
     home.until_state(lab.machine)
@@ -331,6 +337,7 @@ def test_copy_with_the_same_uids_stops_and_stays_stopped_while_the_original_rest
     assert (probe(port, "/readyz"), probe(port, "/healthz")) == (500, 200)
 
 
+@pytest.mark.exhaustive
 def test_rebuilt_cluster_takes_the_topics_only_after_the_command_in_its_log(lab, broker, home, start_bridge):
     owner = "homelab-autoscaler/home/owner"
     stored = {owner: "another-uid", "homelab-autoscaler/home/pool_a_b/state": "{}"}
@@ -360,6 +367,7 @@ def test_availability_that_a_crash_left_online_does_not_stop_the_bridge(broker, 
     assert check.exception() is None
 
 
+@pytest.mark.exhaustive
 def test_all_namespaces_keeps_machines_with_the_same_name_apart(lab, world, home, start_bridge):
     other = world.pool()
     other.create_slot(lab.machine, "elsewhere")
