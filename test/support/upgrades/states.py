@@ -404,8 +404,10 @@ def maintenance_later(lab):
     lab.set_mode("auto", machine)
     lab.until_off(machine)
     yield
-    assert lab.before[machine]["maintenance"]["nextAt"]
-    assert lab.after[machine]["maintenance"] == lab.before[machine]["maintenance"]
+    before, after = (dict(reports[machine]["maintenance"]) for reports in (lab.before, lab.after))
+    shift = datetime.fromisoformat(after.pop("nextAt")) - datetime.fromisoformat(before.pop("nextAt"))
+    assert abs(shift.total_seconds()) < 1, "format 1 drops only the fraction of a second"
+    assert after == before
 
 
 def boot(lab):
