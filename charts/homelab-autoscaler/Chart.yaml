@@ -13,4 +13,4 @@ version: 0.6.0
 appVersion: 0.6.0
 kubeVersion: '>=1.30.0-0'
 annotations:
-  homelab-autoscaler.dev/schema: '19'
+  homelab-autoscaler.dev/schema: '20'

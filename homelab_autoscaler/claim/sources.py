@@ -42,6 +42,7 @@ class Source:
 
 MANUAL: Final = Source(Call.MANUAL, "a user", "until its mode is changed", Reason.UNCLAIMED)
 SCRIPT: Final = Source(Call.SCRIPT, "a command", "until the command exits")
+WAKE: Final = Source(Call.WAKE, "a wake command", "until the machine responds")
 POWER_TEST: Final = Source(Call.POWER_TEST, "a power test", "until a test has passed")
 ADOPTION: Final = Source(
     Call.ADOPT,
@@ -61,7 +62,7 @@ SCALE_DOWNS: Final = tuple(
 )
 """The CRD accepts these calls of homecluster-dev/homelab-autoscaler, but they request nothing."""
 
-FROM_USERS: Final = frozenset({MANUAL, SCRIPT, POWER_TEST})
+FROM_USERS: Final = frozenset({MANUAL, SCRIPT, WAKE, POWER_TEST})
 """Their requests also count outside the windows of a schedule."""
 SCALABLE: Final = frozenset({AUTOSCALER, ADOPTION})
 """Cluster Autoscaler's scale-down ends their requests."""
@@ -71,7 +72,7 @@ BACKGROUND: Final = frozenset({ROLLOUT, MAINTENANCE})
 SOURCES: Final[dict[str, Source]] = {
     source.call: source
     for source in (
-        *(MANUAL, SCRIPT, POWER_TEST, ADOPTION, MANUAL_POWER_ON, AUTOSCALER),
+        *(MANUAL, SCRIPT, WAKE, POWER_TEST, ADOPTION, MANUAL_POWER_ON, AUTOSCALER),
         *(SCHEDULE, WAKE_ON_DEMAND, DEPENDENCY, ROLLOUT, MAINTENANCE, *SCALE_DOWNS),
     )
 }

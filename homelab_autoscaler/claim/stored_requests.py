@@ -95,8 +95,10 @@ def _has_user_deleted(slot: Node, key: str, claim: NodeClaim | None) -> bool:
 
 def _without_ended(record: StoredRequests, now: datetime) -> StoredRequests:
     record = record.without_ended(now)
-    on = None if record.off else record.on
-    return replace(record, on=on, retry_after_claim=record.retry_after_claim if on or record.scripts else "")
+    if record.off:
+        record = replace(record, on=None, wake=None)
+    is_requested_by_user = record.on or record.scripts or record.wake
+    return record if is_requested_by_user else replace(record, retry_after_claim="")
 
 
 def _claim_key(slot: Node, claim: NodeClaim) -> str:

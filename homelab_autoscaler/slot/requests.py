@@ -97,8 +97,18 @@ class Auto:
 
 
 @dataclass(frozen=True)
+class Wake:
+    """The value of `StoredRequests.wake`."""
+
+    at: Time
+    """When a user ran `wake`."""
+    by: Text = ""
+    """Who ran it. This is not verified."""
+
+
+@dataclass(frozen=True)
 class StoredRequests(RecordWithDefaults):
-    """The requests that cannot be derived. `on`, `off`, `auto` and `run` change them."""
+    """The requests that cannot be derived. `on`, `off`, `auto`, `run` and `wake` change them."""
 
     annotation = f"{names.GROUP}/requests"
     max_length = 32 * 1024
@@ -111,6 +121,8 @@ class StoredRequests(RecordWithDefaults):
     """A user set *auto* on a new or replaced slot, so its saved mode is not restored. The operator removes this."""
     scripts: Annotated[dict[Name, UserRequest], Field(max_length=MAX_SCRIPTS)] = field(default_factory=dict)
     """The commands that run with `run MACHINE -- COMMAND`, by a random ID. Each renews its `until`."""
+    wake: Wake | None = None
+    """A user wakes the machine. The operator removes this when the machine responds, or after one boot window."""
     adopted: Flag = False
     """The machine was running when its slot was first used."""
     untested: Flag = False
@@ -137,7 +149,7 @@ class StoredRequests(RecordWithDefaults):
     @property
     def has_requests(self) -> bool:
         """Whether anything in the record asks for the machine to be on."""
-        return bool(self.on or self.scripts or self.adopted or self.untested)
+        return bool(self.on or self.scripts or self.wake or self.adopted or self.untested)
 
     def without_ended(self, now: datetime) -> StoredRequests:
         """Return the record without the entries whose end has passed."""

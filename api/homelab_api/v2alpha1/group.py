@@ -71,10 +71,10 @@ class Drain(KubeModel):
 
 
 class ManualPowerOn(KubeModel):
-    """What happens to a machine without an owner that is powered on manually."""
+    """What happens after a person powers a machine on, with its button or with `wake`."""
 
     keep_for: Annotated[Duration | None, POSITIVE_DURATION, max_duration("30d")] = None
-    """Keep the machine on for this time, at most 30d. With a check or a probe, the idle timeout is the minimum."""
+    """Keep the machine on for this time, at most 30d. The default is 2h, or the idle timeout with an activity check."""
 
 
 # A CEL expression that is true if the variable `taint` is not one of the pool's readiness taints.

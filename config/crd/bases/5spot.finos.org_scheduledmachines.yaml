@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: scheduledmachines.5spot.finos.org
   annotations:
-    homelab-autoscaler.dev/schema: '19'
+    homelab-autoscaler.dev/schema: '20'
 spec:
   group: 5spot.finos.org
   names:
@@ -659,6 +659,7 @@ spec:
                     - Schedule
                     - Adopt
                     - ManualPowerOn
+                    - Wake
                     - WakeOnDemand
                     - Maintenance
                     - Rollout
@@ -1509,6 +1510,7 @@ spec:
                     - Schedule
                     - Adopt
                     - ManualPowerOn
+                    - Wake
                     - WakeOnDemand
                     - Maintenance
                     - Rollout

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: groups.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '19'
+    homelab-autoscaler.dev/schema: '20'
 spec:
   group: infra.homecluster.dev
   names:
@@ -765,8 +765,8 @@ spec:
                 type: object
                 properties:
                   keepFor:
-                    description: Keep the machine on for this time, at most 30d. With a check or a probe, the idle
-                      timeout is the minimum.
+                    description: Keep the machine on for this time, at most 30d. The default is 2h, or the idle
+                      timeout with an activity check.
                     x-kubernetes-int-or-string: true
                     maxLength: 32
                     x-kubernetes-validations:

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: nodeclaims.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '19'
+    homelab-autoscaler.dev/schema: '20'
 spec:
   group: infra.homecluster.dev
   names:
@@ -101,6 +101,7 @@ spec:
                     - Schedule
                     - Adopt
                     - ManualPowerOn
+                    - Wake
                     - WakeOnDemand
                     - Maintenance
                     - Rollout

@@ -10,6 +10,7 @@ from homelab_autoscaler.claim.sources import (
     MANUAL_POWER_ON,
     POWER_TEST,
     SCRIPT,
+    WAKE,
     has_idle_timeout_ended,
 )
 from homelab_autoscaler.claim.transitions import end_reason
@@ -43,6 +44,8 @@ def stored_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
             MachineRequest(SCRIPT, "ended", script.until, wakes=False),
         )
         yield ended if key == ENDED_SCRIPTS else running
+    if record.wake:
+        yield MachineRequest(WAKE, record.wake.by, is_polled=True)
     if record.untested:
         yield MachineRequest(POWER_TEST, "not run yet", wakes=_awaits_boot_after_power_cut(snapshot))
     if record.adopted:

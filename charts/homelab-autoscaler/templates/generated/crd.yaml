@@ -5,7 +5,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '19'
+    homelab-autoscaler.dev/schema: '20'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -241,7 +241,7 @@ spec:
                   description: 'What happens to a machine without an owner that is powered on manually, for example for maintenance.'
                   properties:
                     keepFor:
-                      description: 'Keep the machine on for this time, at most 30d. With a check or a probe, the idle timeout is the minimum.'
+                      description: 'Keep the machine on for this time, at most 30d. The default is 2h, or the idle timeout with an activity check.'
                       maxLength: 32
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
@@ -924,7 +924,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '19'
+    homelab-autoscaler.dev/schema: '20'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1062,6 +1062,7 @@ spec:
                         - Schedule
                         - Adopt
                         - ManualPowerOn
+                        - Wake
                         - WakeOnDemand
                         - Maintenance
                         - Rollout
@@ -1370,7 +1371,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '19'
+    homelab-autoscaler.dev/schema: '20'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1554,7 +1555,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '19'
+    homelab-autoscaler.dev/schema: '20'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -7170,7 +7171,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '19'
+    homelab-autoscaler.dev/schema: '20'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -7418,7 +7419,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '19'
+    homelab-autoscaler.dev/schema: '20'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -7965,6 +7966,7 @@ spec:
                         - Schedule
                         - Adopt
                         - ManualPowerOn
+                        - Wake
                         - WakeOnDemand
                         - Maintenance
                         - Rollout
@@ -8775,6 +8777,7 @@ spec:
                         - Schedule
                         - Adopt
                         - ManualPowerOn
+                        - Wake
                         - WakeOnDemand
                         - Maintenance
                         - Rollout
@@ -9067,7 +9070,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '19'
+    homelab-autoscaler.dev/schema: '20'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}

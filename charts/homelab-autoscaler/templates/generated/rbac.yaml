@@ -655,8 +655,8 @@ spec:
           - nodeclaims/status
         scope: '*'
   validations:
-    - expression: 'oldObject != null || !(object.spec.request.call in [''Script'', ''PowerTest'', ''Adopt'', ''ManualPowerOn'', ''Schedule'', ''WakeOnDemand'', ''Dependency'', ''Rollout'', ''Maintenance''])'
-      message: 'only the operator can set spec.request.call to one of Script, PowerTest, Adopt, ManualPowerOn, Schedule, WakeOnDemand, Dependency, Rollout, Maintenance. Use "Manual"'
+    - expression: 'oldObject != null || !(object.spec.request.call in [''Script'', ''Wake'', ''PowerTest'', ''Adopt'', ''ManualPowerOn'', ''Schedule'', ''WakeOnDemand'', ''Dependency'', ''Rollout'', ''Maintenance''])'
+      message: 'only the operator can set spec.request.call to one of Script, Wake, PowerTest, Adopt, ManualPowerOn, Schedule, WakeOnDemand, Dependency, Rollout, Maintenance. Use "Manual"'
       reason: Forbidden
     - expression: 'oldObject != null || object.spec.request.call in [''Manual'', ''IncreaseSize''] || variables.mayForce'
       message: 'you are not allowed to write a spec.request.call other than "Manual" or "IncreaseSize". Grant the RBAC verb "force" on "nodeclaims", for example with the ClusterRole homelab-autoscaler-admin'
