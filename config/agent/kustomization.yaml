@@ -10,4 +10,4 @@ resources:
 # To use your registry, add `newName: <your registry>/homelab-autoscaler` to this entry, here or in an overlay.
 images:
   - name: homelab-autoscaler
-    newTag: 0.6.0
+    newTag: 0.7.0

@@ -9,7 +9,7 @@ spec:
   source:
     repoURL: registry.example/me/charts  # without oci://
     chart: homelab-autoscaler
-    targetRevision: 0.6.0
+    targetRevision: 0.7.0
     helm:
       valuesObject:
         wakeOnLan:

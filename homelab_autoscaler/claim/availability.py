@@ -11,7 +11,6 @@ from homelab_autoscaler.claim.sources import is_background
 from homelab_autoscaler.claim.take_back import TakeBack
 from homelab_autoscaler.phase import has_lasting_cordon
 from homelab_autoscaler.phase.observation import Observation, observe
-from homelab_autoscaler.slot.boot_record import Boot, has_orphaned_shutdown, needs_shutdown, stored_boot
 from homelab_autoscaler.slot.depends_on import reported_host_problem
 from homelab_autoscaler.slot.freeze import FreezeCause, find_machine_freeze
 from homelab_autoscaler.slot.power_cut import find_power_cut, unclaimed_since_resume
@@ -48,7 +47,6 @@ class ObstacleKind(Enum):
     ON = auto()
     KUBELET_ALIVE = auto()
     POWER_ACTION_RUNNING = auto()
-    SHUTDOWN_PENDING = auto()
 
 
 ENDED_BY_SHUTDOWN: Final = frozenset(
@@ -57,11 +55,10 @@ ENDED_BY_SHUTDOWN: Final = frozenset(
         ObstacleKind.ON,
         ObstacleKind.KUBELET_ALIVE,
         ObstacleKind.POWER_ACTION_RUNNING,
-        ObstacleKind.SHUTDOWN_PENDING,
     }
 )
 """The obstacles that disappear when a shutdown succeeds."""
-IGNORED_WHILE_RUNNING: Final = frozenset({ObstacleKind.CLAIMED, ObstacleKind.ON, ObstacleKind.SHUTDOWN_PENDING})
+IGNORED_WHILE_RUNNING: Final = frozenset({ObstacleKind.CLAIMED, ObstacleKind.ON})
 """The obstacles that do not apply to a machine that `is_running_and_free`."""
 
 
@@ -190,11 +187,6 @@ def _power_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
         yield cordon
     if any(not job.finished for job in inputs.jobs):
         yield Obstacle(ObstacleKind.POWER_ACTION_RUNNING, "one of its Jobs is still running")
-    if any(has_pending_shutdown(claim, inputs) for claim in inputs.claims):
-        yield Obstacle(ObstacleKind.SHUTDOWN_PENDING, "its last shutdown is not confirmed yet")
-    if has_orphaned_shutdown(Boot.read(inputs.slot), inputs.claims):
-        message = "it may still be on from a claim that no longer exists"
-        yield Obstacle(ObstacleKind.SHUTDOWN_PENDING, message)
 
 
 def find_cordon_obstacle(slot: Node, group: Group | None, node: CoreNode | None) -> Obstacle | None:
@@ -203,9 +195,3 @@ def find_cordon_obstacle(slot: Node, group: Group | None, node: CoreNode | None)
         return None
     message = f"its node is cordoned. To use the machine, run `kubectl uncordon {node.name}`"
     return Obstacle(ObstacleKind.CORDONED, message)
-
-
-def has_pending_shutdown(claim: NodeClaim, inputs: AvailabilityInput) -> bool:
-    """Return whether the claim may have powered the machine on, with no proof that it is off again."""
-    heartbeat_lost = inputs.node is not None and inputs.node.status_unknown
-    return needs_shutdown(claim, stored_boot(inputs.slot, inputs.claims), appears_off=heartbeat_lost)

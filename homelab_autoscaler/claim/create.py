@@ -39,6 +39,7 @@ from homelab_api.v2alpha1 import (
 from homelab_autoscaler.claim.duplicates import is_replaced_by, which_is_newer
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.names import claim_labels, claim_name, next_claim_name
+from homelab_autoscaler.claim.sources import MANUAL_POWER_ON
 from homelab_autoscaler.runtime.client.objects import get_or_none
 from homelab_autoscaler.runtime.client.patch import MergePatch
 from homelab_autoscaler.runtime.errors import (
@@ -188,7 +189,7 @@ class ClaimFactory:
             slot = self._refresh_slot(slot)
         if slot.deleting:
             raise SlotGoneError(f'slot "{slot.name}" is being deleted')
-        if rejection := why_kept_off(slot, self._clock.now()):
+        if request.source is not MANUAL_POWER_ON and (rejection := why_kept_off(slot, self._clock.now())):
             raise SlotUnavailableError(rejection)
         if slot.group and (rejection := why_claim_rejected(slot, self._get_group(slot.group, slot.namespace))):
             raise SlotUnavailableError(rejection)

@@ -97,8 +97,7 @@ def _without_ended(record: StoredRequests, now: datetime) -> StoredRequests:
     record = record.without_ended(now)
     if record.off:
         record = replace(record, on=None, wake=None)
-    is_requested_by_user = record.on or record.scripts or record.wake
-    return record if is_requested_by_user else replace(record, retry_after_claim="")
+    return record if record.is_requested_by_user else replace(record, retry_after_claim="")
 
 
 def _claim_key(slot: Node, claim: NodeClaim) -> str:

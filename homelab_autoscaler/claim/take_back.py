@@ -14,10 +14,10 @@ from homelab_autoscaler.claim.transitions import is_deleted_by_user
 from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.slot.activity_record import ActivityRecord
-from homelab_autoscaler.slot.boot_record import Boot, has_orphaned_shutdown
+from homelab_autoscaler.slot.boot import Boot
+from homelab_autoscaler.slot.boot.record import PowerOffCommand
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
-from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
@@ -36,12 +36,10 @@ class TakeBack:
     Attributes:
         slot: The slot.
         claims: All claims that name the slot.
-        latest_command: Replaces the stored record, which a new boot may have made obsolete.
     """
 
     slot: Node
     claims: Sequence[NodeClaim]
-    latest_command: PowerOffCommand | None = None
 
     @cached_property
     def claim(self) -> NodeClaim | None:
@@ -49,8 +47,12 @@ class TakeBack:
         return find_responsible_claim(self.claims)
 
     @cached_property
+    def _boot(self) -> Boot:
+        return Boot.read(self.slot)
+
+    @property
     def _command(self) -> PowerOffCommand:
-        return self.latest_command or PowerOffCommand.read(self.slot)
+        return self._boot.command
 
     @cached_property
     def _progress(self) -> ShutdownProgress:
@@ -63,14 +65,12 @@ class TakeBack:
     @property
     def is_deleted_by_user(self) -> bool:
         """Whether a user has deleted the claim, so that the machine powers off unless a user requests it again."""
-        claim, boot = self.claim, Boot.read(self.slot)
-        # A pending shutdown without a claim means that a user has force-deleted the claim.
-        return is_deleted_by_user(claim) if claim else has_orphaned_shutdown(boot, self.claims)
+        return self.claim is not None and is_deleted_by_user(self.claim)
 
     @property
     def may_have_sent(self) -> bool:
         """Whether a shutdown Job is running, or has ended and may have sent its command."""
-        is_restarted = self._command.succeeded and not self._command.is_stopping and Boot.read(self.slot).claim_uid
+        is_restarted = self._command.succeeded and not self._command.is_stopping and self._boot.startup
         return self._has_unrecorded_job or (self._command.may_take_effect and not is_restarted)
 
     @property
@@ -129,22 +129,14 @@ class TakeBack:
 
     @property
     def _is_unclaimed_shutdown(self) -> bool:
-        """Whether a shutdown has begun for a machine without an active claim.
+        """Whether a shutdown is due for a machine without an active claim.
 
-        Before the shutdown begins, a new claim could prevent an adoption or a reclaim. The drain after a failed boot
-        does not count, because its power cycle is the retry.
+        A new claim must not prevent the adoption of a new slot, or a reclaim.
         """
-        record, claim = self._progress, self.claim
-        if Boot.read(self.slot).is_owners:
+        if self._boot.is_reclaim_due or self._boot.since is None:
             return False
-        has_booted = claim is None or claim.status.ready_at is not None
-        if self._activity.due_since and (has_booted or self._activity.reports_use_or_failure):
-            return True  # The activity check is the first step of a shutdown.
-        if record.claim_uid != (claim.uid if claim else ""):
-            return False
-        if record.in_progress:
-            return has_booted
-        return self._command.ended_at is not None
+        has_begun = self._activity.due_since or self._progress.in_progress or self._command.ended_at
+        return bool(has_begun or self.slot.status.last_claim)
 
 
 def find_responsible_claim(claims: Sequence[NodeClaim]) -> NodeClaim | None:

@@ -35,9 +35,9 @@ from homelab_autoscaler.lifecycle.probes import NO_LOAD_PROBE_PREFIX, NO_LOGINS_
 from homelab_autoscaler.lifecycle.rules.conditions import unanswered_wake
 from homelab_autoscaler.power.result import USE_ANSWERS, Activity
 from homelab_autoscaler.runtime import MergePatch, get_or_none
+from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_slot_name
-from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 from homelab_autoscaler.slot.power_test import (
     MAX_POWER_CYCLE_TEST_DURATION,
     PowerTest,
@@ -265,7 +265,7 @@ class PowerCycleRunner:
                 )
             self._print_new_conditions(slot_state.slot)
             confirmed_off = current is None or not current.committed
-            if confirmed_off and self._slot.spec.probe and not PowerOffCommand.read(slot_state.slot).may_take_effect:
+            if confirmed_off and self._slot.spec.probe and not Boot.read(slot_state.slot).command.may_take_effect:
                 problem = slot_state.observation.unusable_reason or "its claim ended early"
                 raise CommandError(f"{self._slot.name} got no power-off command, because {problem}. Test it again.")
             off_at = self._clock.now() if confirmed_off else None
@@ -300,7 +300,7 @@ class PowerCycleRunner:
         if not any(job.failed and is_requested_by(job, claim.uid) for job in slot_state.jobs):
             return ""
         record = ShutdownProgress.read(slot_state.slot)
-        return PowerOffCommand.read(slot_state.slot).error if record.claim_uid == claim.uid else ""
+        return Boot.read(slot_state.slot).command.error if record.claim_uid == claim.uid else ""
 
     def _measure_watts(self, watts_field: str) -> None:
         """Read the machine's power meter, if it has one, to recommend a value for the slot's `spec.watts.<field>`."""

@@ -5,13 +5,11 @@ It writes `powerState` and the derived phase in one patch. It never starts an op
 
 from typing import TYPE_CHECKING
 
-from homelab_api.conditions import new_condition
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Node, PowerState, SlotCondition
+from homelab_api.v2alpha1 import Node, PowerState
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.controllers.slot import conditions
-from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.formats.version import is_current
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
 
@@ -46,10 +44,7 @@ class ObservationReconciler:
         return Result(requeue_after=self._deps.settings.requeue_delay)
 
     def _conditions(self, snapshot: SlotSnapshot) -> list[Condition]:
-        changes = [*conditions.node_conditions(snapshot), conditions.autoscaler_condition(snapshot)]
-        if power_unknown_since(snapshot.slot) and snapshot.power is PowerState.ON:
-            changes.append(new_condition(SlotCondition.POWER_UNKNOWN, False, "ObservedOn", "the machine is on"))
-        return changes
+        return [*conditions.node_conditions(snapshot), conditions.autoscaler_condition(snapshot)]
 
 
 def setup(manager: Manager, deps: ControllerDependencies) -> None:

@@ -27,15 +27,15 @@ from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.shutdown_wait import ShutdownWait, find_shutdown_wait
 from homelab_autoscaler.demand.upcoming import settled_at
-from homelab_autoscaler.lifecycle.observation.outdated import is_outdated
 from homelab_autoscaler.phase import has_lasting_cordon, observed_power, unusable_reason
 from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
+from homelab_autoscaler.slot.boot import Boot
+from homelab_autoscaler.slot.boot.evidence import is_outdated
 from homelab_autoscaler.slot.depends_on import reported_host_problem
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
-from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 from homelab_autoscaler.slot.reclaim_request import return_grace_end
 
 if TYPE_CHECKING:
@@ -153,7 +153,7 @@ class Candidates:
         is_woken = entry.group.spec.wake_on_demand or wakes_machine(claim) or claim.status.power_requested_at
         if not is_woken and observed_power(node) is PowerState.OFF:
             return _unavailable("is waiting to be powered on manually")
-        if is_outdated(entry.slot, node) and (sent_at := PowerOffCommand.read(entry.slot).at):
+        if is_outdated(entry.slot, node) and (sent_at := Boot.read(entry.slot).command.at):
             seconds = self._settings.power_off_wait + self._settings.heartbeat_timeout
             self.recheck(off_by := sent_at + timedelta(seconds=seconds))
             return _unavailable("has not finished its shutdown") if self._now >= off_by else None

@@ -51,7 +51,7 @@ from homelab_autoscaler.phase import has_foreign_cordon, has_lasting_cordon
 from homelab_autoscaler.phase.history import has_booted_often
 from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.runtime import wait_start
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
@@ -305,7 +305,7 @@ def _activity_wait(view: ClusterView, candidate: Candidate, now: datetime) -> Co
     """Return why the activity check delays a release that is due. The shutdown guards handle a silent machine."""
     if not candidate.is_due(now) or not observe(candidate.slot, view.node_of(candidate.slot)).is_running:
         return None
-    is_owners = Boot.read(candidate.slot).is_owners  # A reclaim follows, not a power-off.
+    is_owners = Boot.read(candidate.slot).is_reclaim_due  # A reclaim follows, not a power-off.
     return None if is_owners else activity.find_wait(candidate.slot, now)
 
 

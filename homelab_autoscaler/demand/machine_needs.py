@@ -9,9 +9,9 @@ from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.usage import BlockingPod, is_workload
-from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.lifecycle.powered_off import is_suspended
-from homelab_autoscaler.slot.boot_record import Boot, has_orphaned_shutdown
+from homelab_autoscaler.slot.boot import Boot
+from homelab_autoscaler.slot.boot.record import State
 from homelab_autoscaler.slot.ignored_pods import is_ignored
 from homelab_autoscaler.slot.machine_addresses import hosts_of, hosts_of_node, without_domain
 
@@ -140,8 +140,8 @@ class MachineNeeds:
             return True
         slots = view.slots_for_node(node_name)
         is_claimed = any(claim.holds_machine for slot in slots for claim in view.claims_of(slot))
-        is_orphaned = any(has_orphaned_shutdown(Boot.read(slot), view.claims_of(slot)) for slot in slots)
-        return bool(slots) and not (is_claimed or is_orphaned or any(map(power_unknown_since, slots)))
+        may_be_on = any(Boot.read(slot).state is State.STARTING or Boot.read(slot).is_reported_on for slot in slots)
+        return bool(slots) and not (is_claimed or may_be_on)
 
     def of_slot(self, slot: Node) -> Sequence[MachineNeed]:
         """Return the needs of all pods for the machine, oldest pod first. They may not be current."""

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.claim.take_back import TakeBack
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
 from homelab_autoscaler.slot.power_cut import find_power_cut
@@ -48,7 +48,7 @@ def find_shutdown_wait(inputs: AvailabilityInput, now: datetime, settings: Setti
         return ShutdownWait(now + _STEP_TIMEOUT, may_boot=True, is_down=True)
     record = ShutdownProgress.read(slot)
     attempts = max([record.attempts, *(claim.status.shutdown_attempts for claim in claims)])
-    if attempts > 1 or find_power_cut(inputs.group) or Boot.read(slot).manual:
+    if attempts > 1 or find_power_cut(inputs.group) or Boot.read(slot).is_reclaim_due:
         return None
     if record.ended_at is None or any(claim.uid != record.claim_uid for claim in claims):
         starts = [record.drain_started_at, record.last_attempt_at]

@@ -6,7 +6,7 @@ from homelab_api.conditions import Severity
 from homelab_api.v2alpha1 import ClaimCondition, GroupCondition, SlotCondition
 from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.doctor.finding import DoctorCheck
-from homelab_autoscaler.lifecycle.rules.standalone import LEFT_ON
+from homelab_autoscaler.lifecycle.rules.left_on import LEFT_ON
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

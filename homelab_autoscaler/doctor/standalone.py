@@ -9,7 +9,7 @@ from homelab_api.v2alpha1 import DisplayStatus
 from homelab_api.v2alpha1.probe import ProbeState
 from homelab_autoscaler.doctor.finding import DoctorCheck
 from homelab_autoscaler.doctor.volumes import VOLUME_KINDS, volumes_by_server
-from homelab_autoscaler.lifecycle.rules.missing_kubelet import PROBE_FAILED
+from homelab_autoscaler.lifecycle.rules.silence import PROBE_FAILED
 from homelab_autoscaler.phase.observation import observe_probe
 from homelab_autoscaler.slot.depends_on import paths_to_hosts
 from homelab_autoscaler.slot.machine_addresses import find_node_at_address, hosts_of

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from homelab_api import names
 from homelab_autoscaler.formats.from_1 import objects as from_1
 from homelab_autoscaler.formats.from_2 import objects as from_2
+from homelab_autoscaler.formats.from_3 import objects as from_3
 from homelab_autoscaler.formats.stored import annotations_of, with_annotations
 from homelab_autoscaler.formats.version import FORMAT, stored_format
 
@@ -27,6 +28,7 @@ class Conversion(NamedTuple):
 CONVERSIONS: Final = {
     1: Conversion(from_1.convert_machine, from_1.convert_group),
     2: Conversion(from_2.convert_machine, from_2.convert_group),
+    3: Conversion(from_3.convert_machine, from_3.convert_group),
 }
 """By the format that they read."""
 

@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_autoscaler.formats.from_1 import records as format_1
+from homelab_autoscaler.formats.from_3 import records as format_3
 from homelab_autoscaler.formats.stored import DamagedRecordError
 
 if TYPE_CHECKING:
@@ -12,9 +13,11 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import KubeObject
 
-FORMAT: Final = 3
-"""The format that this version reads and writes. Format 1 is that of version 0.4.0, and format 2 that of 0.5.0."""
-EARLIER_OPERATOR_KEYS: Final = format_1.OPERATOR_KEYS
+FORMAT: Final = 4
+"""The format that this version reads and writes. docs/design/formats.md lists the earlier ones."""
+
+_FIRST_FORMAT_WITH_SAVED_SETTINGS: Final = 3
+EARLIER_OPERATOR_KEYS: Final = (*format_1.OPERATOR_KEYS, format_3.COMMAND)
 """The annotations that a conversion copies into the operator's own records. Users must not be able to set them."""
 
 
@@ -30,6 +33,11 @@ def stored_format(annotations: Mapping[str, str]) -> int | None:
 def is_current(obj: KubeObject) -> bool:
     """Return whether the operator has stored the object in the current format."""
     return stored_format(obj.metadata.annotations) == FORMAT
+
+
+def is_readable_saved_setting(config_map: KubeObject) -> bool:
+    """Return whether this version can read the ConfigMap. Its content has been the same in every format."""
+    return _FIRST_FORMAT_WITH_SAVED_SETTINGS <= (stored_format(config_map.metadata.annotations) or 0) <= FORMAT
 
 
 def awaits_conversion(obj: KubeObject) -> bool:
@@ -57,6 +65,8 @@ def find_damaged_key(obj: KubeObject) -> str:
     try:
         if number == 1 and obj.resource.kind == "Node":
             format_1.check_records({"metadata": {"annotations": annotations}})
+        if number < FORMAT and obj.resource.kind == "Node":
+            format_3.read_records({"metadata": {"annotations": annotations}})
     except DamagedRecordError as error:
         return error.key
     return ""

@@ -10,7 +10,7 @@
 The state is never stored. Each reconcile derives it from the cluster with `phase.state` and triggers one event. The
 first transition whose source and conditions match runs its `before` callbacks, and then the state changes. `dest` is
 only the expected state, because the next reconcile derives the state again. For example, it finds `ready` after a
-failed startup, because the machine may be on. After a shutdown Job, it finds `shuttingdown` for a settle time while the
+failed startup if the machine responds. After a shutdown Job, it finds `shuttingdown` for a settle time while the
 machine still appears to be on, and `ready` if the machine is still on after that.
 
 A callback that cannot finish, such as a drain with pods left, raises `RequeueError`. The state then stays the same, and
@@ -86,7 +86,7 @@ TRANSITIONS: Final = (
             startup.wait_for_node_deletion,
             startup.check_job_is_allowed,
             startup.add_claim_finalizer,
-            startup.lock_slot_and_record_pending_shutdown,
+            startup.lock_slot_and_record_startup,
             startup.create_suspended_job,
             startup.mark_claim_booting,
             startup.unsuspend_job,

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.control_plane import is_control_plane
 from homelab_api.meta import format_time
 from homelab_autoscaler.lifecycle.node.patches import powered_off_patch, powered_on_patch
+from homelab_autoscaler.lifecycle.step import CONTINUE, StepResult
 from homelab_autoscaler.phase import RuleName, matching_rule
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
 from homelab_autoscaler.runtime.errors import suppress_denial
@@ -34,7 +35,7 @@ def is_suspended(node: CoreNode | None) -> bool:
     return condition is not None and condition.status == "True"
 
 
-def update_kept_node(deps: Dependencies, snapshot: SlotSnapshot) -> None:
+def update_kept_node(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
     """Update the taint and the condition if the machine has powered off or is running again.
 
     Both stay until the kubelet runs, even if the machine is requested in the meantime. The condition requires a
@@ -44,7 +45,7 @@ def update_kept_node(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     """
     node = snapshot.node
     if node is None or node.deleting or snapshot.identity.wrong_machine_message:
-        return
+        return CONTINUE
     inputs = snapshot.decision_input()
     is_off = inputs.off_confirmed and matching_rule(inputs).name in _OFF_AND_IDLE_RULES
     with suppress(ConflictError, NotFoundError):  # The Node has changed, which triggers another reconcile.
@@ -55,9 +56,10 @@ def update_kept_node(deps: Dependencies, snapshot: SlotSnapshot) -> None:
         elif is_off and snapshot.slot.keeps_node(snapshot.group):
             if snapshot.freeze is None and not is_control_plane(node):
                 deps.node_writer.try_apply(node, powered_off_patch(node))
-            if snapshot.shutdown_succeeded_since_boot:
+            if snapshot.boot.is_shut_down:
                 message = "a shutdown Job powered the machine off or put it to sleep"
                 _set_suspended(deps, node, suspended=True, reason="PoweredOff", message=message)
+    return CONTINUE
 
 
 def clear_suspended(deps: Dependencies, node: CoreNode) -> None:

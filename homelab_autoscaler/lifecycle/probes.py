@@ -1,13 +1,13 @@
 """Probe Jobs, which ask a power device whether its machine is on without changing anything.
 
-A probe runs when a user changes the slot's `infra.homecluster.dev/probe` annotation, and a few minutes after a power
-change. An idle pool runs no probes. A requested probe also checks access to the slot's other drivers, such as SSH, or
+A probe runs when a user changes the slot's `infra.homecluster.dev/probe` annotation, when a machine goes silent, and a
+few minutes after a power change. An idle pool runs no probes. A requested probe also checks access to the slot's other drivers, such as SSH, or
 looks up the machine's MAC address instead.
 
 An answer is a *contradiction* if it is "off" while the Node is Ready, or "on" after a successful shutdown. The probe is
 then repeated once. Two contradictions in a row set the `PowerMismatch` condition.
 
-Answers never affect the decision table. A probe starts only while the slot has no operation and no lock, which a
+An answer about a silent machine goes into its boot record. A probe starts only while the slot has no operation and no lock, which a
 conditional write enforces. An operation that starts later stops the probe's pod first. See
 docs/design/power-drivers.md.
 """
@@ -34,9 +34,13 @@ from homelab_autoscaler.lifecycle.jobs.command import (
     with_transcript,
 )
 from homelab_autoscaler.lifecycle.power_status.condition import NO_RESULT_MESSAGE
+from homelab_autoscaler.lifecycle.rules import silence
+from homelab_autoscaler.lifecycle.step import CONTINUE, StepResult
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import MAX_MESSAGE_LENGTH, PowerResult
 from homelab_autoscaler.runtime import patch_metadata
+from homelab_autoscaler.slot.boot.events import DeviceReports
+from homelab_autoscaler.slot.boot.transitions import changes_for
 from homelab_autoscaler.slot.lock import read_lock
 from homelab_autoscaler.slot.probe_record import ProbeOutcome, ProbeRecord
 
@@ -99,13 +103,10 @@ def power_mismatch_condition(slot: Node) -> Condition | None:
     return new_condition(SlotCondition.POWER_MISMATCH, True, "DeviceStateDiffers", message)
 
 
-def probe_power(deps: Dependencies, snapshot: SlotSnapshot) -> datetime | None:
+def probe_power(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
     """Record the answer of a finished probe, or start a probe that is due.
 
     Call this only for a slot on which no power operation is due.
-
-    Returns:
-        When to requeue, or None to wait for a watch event.
 
     Raises:
         ConflictError: The slot changed since it was read. No Job was created.
@@ -115,11 +116,11 @@ def probe_power(deps: Dependencies, snapshot: SlotSnapshot) -> datetime | None:
     probe_jobs = deps.cached.jobs.by_index(INDEX_PROBE_SLOT, f"{slot.namespace}/{slot.name}")
     job = next(iter(probe_jobs), None)
     if job is None or (job.uid == record.job_uid and _has_transcript(job)):
-        return _start_probe_if_due(deps, snapshot, record, job)
+        return StepResult(_start_probe_if_due(deps, snapshot, record, job))
     if not job.finished:
-        return deps.power_status.check_pending_probe(snapshot, job)  # Reports a pod that cannot start.
+        return StepResult(deps.power_status.check_pending_probe(snapshot, job))  # Reports a pod that cannot start.
     _record_answer(deps, snapshot, record, job)
-    return None
+    return CONTINUE
 
 
 def _has_transcript(job: Job) -> bool:
@@ -139,7 +140,9 @@ def _start_probe_if_due(
     trigger = abbreviate(slot.metadata.annotations.get(names.ANNOTATION_PROBE, ""), _MAX_TRIGGER_LENGTH)
     user_requested = bool(trigger) and trigger != record.request
     if not user_requested:
-        probe_at = _next_probe_at(deps.settings, snapshot, record)
+        probe_at = silence.device_question_at(snapshot, deps.settings) or _next_probe_at(
+            deps.settings, snapshot, record
+        )
         if probe_at is None or snapshot.now < probe_at:
             return probe_at
     if snapshot.unfinished_jobs() or read_lock(slot) is not None:
@@ -152,9 +155,8 @@ def _start_probe_if_due(
     started = ProbeRecord(
         request=trigger, started_at=snapshot.now, job_uid=record.job_uid, mismatches=record.mismatches
     )
-    host = snapshot.related(snapshot.awaited_host) if snapshot.awaited_host else None
-    if host is not None and not (host.is_running or snapshot.is_running):
-        message = f"its host {host.slot.name} is off. Run `homelab-autoscaler on {host.slot.name}` first"
+    if (host := snapshot.silent_host) and not snapshot.is_running:
+        message = f"its host {host} is off. Run `homelab-autoscaler on {host}` first"
         _write_record(deps, slot, replace(started, message=message, outcome=ProbeOutcome.SKIPPED))
     else:
         _start_probe(deps, slot, command, started)
@@ -195,7 +197,7 @@ def _last_power_change(snapshot: SlotSnapshot) -> datetime | None:
     claim = snapshot.owning_claim
     if claim is not None and claim.phase is ClaimPhase.READY and claim.status.ready_at is not None:
         return claim.status.ready_at
-    return snapshot.shutdown_ended_at() if snapshot.shutdown_succeeded_since_boot else None
+    return snapshot.shutdown_ended_at() if snapshot.boot.is_shut_down else None
 
 
 def _start_probe(deps: Dependencies, slot: Node, command: PowerCommand | None, record: ProbeRecord) -> None:
@@ -207,7 +209,7 @@ def _start_probe(deps: Dependencies, slot: Node, command: PowerCommand | None, r
     name = probe_job_name(slot, record.started_at)
     manifest = deps.build_job(name, names.JOB_TYPE_PROBE, slot, None, command)
     _write_record(deps, slot, record)  # This fails with a conflict if the slot has been locked in the meantime.
-    deps.jobs.create_probe(manifest)
+    deps.jobs.create_if_absent(manifest)
     log.info("created probe Job", slot=slot.name, job=name)
 
 
@@ -236,11 +238,23 @@ def _record_answer(deps: Dependencies, snapshot: SlotSnapshot, record: ProbeReco
         )
         if result.activity is not None:
             answered = replace(answered, activity=result.activity, message=result.message, mismatches=record.mismatches)
-        _write_record(deps, snapshot.slot, answered)
+        changes = answered.changes_to(snapshot.slot) | _boot_changes(snapshot, record, result, power)
+        patch_metadata(deps.client, snapshot.slot, {"annotations": changes})
         if record.mismatches < answered.mismatches == _MISMATCH_THRESHOLD:
             deps.recorder.event(snapshot.slot, "Warning", events.POWER_MISMATCH, answered.message)
     if not _has_transcript(job):  # Such a Job stays until its TTL ends or the next probe is due.
         deps.jobs.delete(job)
+
+
+def _boot_changes(
+    snapshot: SlotSnapshot, probe: ProbeRecord, result: PowerResult, power: PowerAction | None
+) -> dict[str, str | None]:
+    """Return the change that stores the device's answer, unless the probe began before the machine went silent."""
+    boot, now = snapshot.boot, snapshot.now.replace(microsecond=0)
+    needed_since = boot.device_at or boot.silent_since
+    if result.activity is not None or result.mac_address or (needed_since and (probe.started_at or now) < needed_since):
+        return {}
+    return changes_for(snapshot.slot, DeviceReports(now, silence.device_power(snapshot, power)))
 
 
 def _outcome(snapshot: SlotSnapshot, driver_exit: DriverExit | None) -> ProbeOutcome:
@@ -259,7 +273,8 @@ def _write_record(deps: Dependencies, slot: Node, record: ProbeRecord) -> None:
 def _contradicts_cluster(snapshot: SlotSnapshot, reported: PowerAction | None) -> bool:
     """Return whether the answer contradicts a Ready Node or a successful shutdown Job.
 
-    "On" is accepted for a machine that may be asleep, because devices report sleep inconsistently.
+    "On" is accepted for a machine that may be asleep, because devices report sleep inconsistently. An owner may have
+    booted another operating system.
     """
     if reported is PowerAction.OFF:
         return snapshot.power is PowerState.ON
@@ -268,4 +283,4 @@ def _contradicts_cluster(snapshot: SlotSnapshot, reported: PowerAction | None) -
     power = snapshot.slot.spec.power
     # A pool or slot that keeps the Node object while the machine is off may be putting the machine to sleep.
     may_sleep = snapshot.slot.always_keeps_node(snapshot.group) or (power is not None and power.sleep is not None)
-    return snapshot.shutdown_succeeded_since_boot and not snapshot.is_running and not may_sleep
+    return snapshot.boot.is_shut_down and not (snapshot.is_running or may_sleep or snapshot.has_owner)

@@ -17,6 +17,7 @@ from homelab_autoscaler.lifecycle.fsm import end_operation
 from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd
 from homelab_autoscaler.lifecycle.startup.monitor import job_lost_condition
+from homelab_autoscaler.lifecycle.step import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 
@@ -35,8 +36,8 @@ class _Tampering(NamedTuple):
     message: str
 
 
-def delete_tampered_jobs(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
-    """Delete the slot's tampered Jobs. Return True if there were any.
+def delete_tampered_jobs(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Delete the slot's tampered Jobs.
 
     A startup Job or leave Job is reported in a warning event. For a shutdown Job, the shutdown is ended with an unknown
     result. If no shutdown is waiting for its end to be recorded, the Job is deleted without a report.
@@ -52,7 +53,7 @@ def delete_tampered_jobs(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
             end = OperationEnd(EndEvent.FORCE_CLEANUP, job.name, tampering.reason, tampering.message)
             end_operation(deps, snapshot, end)
         deps.jobs.delete(job)
-    return bool(found)
+    return stop_and_requeue(deps, snapshot) if found else CONTINUE
 
 
 def _report_non_shutdown_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job, tampering: _Tampering) -> None:

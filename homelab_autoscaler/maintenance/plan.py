@@ -210,7 +210,6 @@ def _pool_blocker(snapshots: Sequence[SlotSnapshot]) -> str:
             continue  # Its wake is over, and its use has no time limit.
         claim = snapshot.owning_claim
         has_wake = claim is not None and source_of(claim) is MAINTENANCE and is_background(claim)
-        # A force-deleted claim leaves only a pending shutdown, which does not name its source.
-        if has_wake or (snapshot.has_orphaned_shutdown and snapshot.is_running):
+        if has_wake or (claim is None and snapshot.awaits_boot):
             return f"machine {snapshot.slot.name} is not off yet, and a pool wakes one machine at a time"
     return "the pool has reached its spec.maxSize" if is_at_max_size(snapshots) else ""

@@ -19,8 +19,9 @@ from homelab_autoscaler.claim.transitions import LEGAL_TRANSITIONS
 from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend
 from homelab_autoscaler.lifecycle.observation.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, UpdateEvent
+from homelab_autoscaler.slot.boot import Boot
+from homelab_autoscaler.slot.boot.record import Failure
 from homelab_autoscaler.slot.job_identity import LIFECYCLE_JOB_TYPES, identify_job, slot_of_probe
-from homelab_autoscaler.slot.power_off_command import Failure, PowerOffCommand
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
@@ -229,7 +230,7 @@ class ActivityRecorder:
         if not attempt_has_ended or record.drain_started_at is None:
             return
         group = self._pool_to_count(slot.namespace, slot.name)
-        was_inhibited = PowerOffCommand.read(old).failure is Failure.INHIBITED
+        was_inhibited = Boot.read(old).command.failure is Failure.INHIBITED
         if group is None or self._is_shutdown_retry(slot, record) or was_inhibited:
             return
         pool = self.label.for_group(group)

@@ -14,7 +14,7 @@ from homelab_api.v2alpha1 import GroupCondition, SlotCondition
 from homelab_autoscaler.claim.lookup import related_slot_name
 from homelab_autoscaler.claim.status import WARNING_CONDITIONS
 from homelab_autoscaler.demand import events as demand
-from homelab_autoscaler.lifecycle.events import CERTIFICATE_EXPIRING, MACHINE_RECLAIMED, POWER_MISMATCH
+from homelab_autoscaler.lifecycle.events import CERTIFICATE_EXPIRING, MACHINE_RECLAIMED, POWER_KNOWN, POWER_MISMATCH
 from homelab_autoscaler.ups import events as ups
 
 if TYPE_CHECKING:
@@ -27,6 +27,9 @@ if TYPE_CHECKING:
 _HOUR: Final = 3600.0
 DEDUPE_SECONDS_BY_REASON: Final[dict[str, float]] = {
     **dict.fromkeys((*WARNING_CONDITIONS, POWER_MISMATCH), 6 * _HOUR),
+    SlotCondition.POWERS_ON_BY_ITSELF: 24 * _HOUR,
+    # A warning and its all-clear alternate, at most once in a boot window.
+    **dict.fromkeys((SlotCondition.POWER_UNKNOWN, POWER_KNOWN), _HOUR / 6),
     GroupCondition.MASS_FAILURE: _HOUR,
     MACHINE_RECLAIMED: _HOUR / 6,
     CERTIFICATE_EXPIRING: 12 * _HOUR,

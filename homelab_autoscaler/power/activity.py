@@ -94,8 +94,7 @@ class IdleGuard:
         else:
             answer = ask(check, context, asked_at + context.request_timeout())
             self._last_check_seconds = context.clock.monotonic() - asked_at
-            is_excused = answer.activity is Activity.UNREACHABLE and check.allows_unreachable
-            is_allowed = answer.activity is Activity.IDLE or is_excused
+            is_allowed = answer.activity is Activity.IDLE
         context.activity = None if is_allowed else answer.activity
         if not is_allowed:
             raise NotIdleError(answer.message)

@@ -112,7 +112,6 @@ class CheckRequest:
         sleeps: The shutdown only suspends the machine.
         ignores_logins: A user has confirmed a power test although users are logged in.
         uses_counters: Whether the machine's load counts as use. None, for a node, counts only file server traffic.
-        allows_unreachable: For a shutdown, whether it continues if the check cannot connect.
         shutdown: The shutdown's steps of the same method. The check must not use their key, user or request.
         script_secrets: The Secrets of a custom shutdown pod. The check must not use a key from them.
         is_host: Other machines depend on this one, so a check that cannot rule out guests stops every shutdown.
@@ -123,7 +122,6 @@ class CheckRequest:
     sleeps: bool = False
     ignores_logins: bool = False
     uses_counters: bool | None = None
-    allows_unreachable: bool = False
     shutdown: tuple[DriverStep, ...] = ()
     script_secrets: tuple[str, ...] = ()
     is_host: bool = False

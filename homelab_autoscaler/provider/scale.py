@@ -363,7 +363,7 @@ def _reason_to_keep(view: GroupView, claim: NodeClaim) -> str | None:
         return f"its claim {claim.name} cannot be read ({claim.spec.unsupported_reason})"
     record = StoredRequests.read(view.objects.slots.get(claim.slot_name, claim.namespace)).without_ended(view.now)
     # The claim's status may not show a user's latest request yet.
-    others = current_sources(claim) - SCALABLE or ({MANUAL} if record.on or record.scripts else set())
+    others = current_sources(claim) - SCALABLE or ({MANUAL} if record.is_requested_by_user else set())
     return f"it is requested by {min(s.description for s in others)}" if claim.wants_machine and others else None
 
 

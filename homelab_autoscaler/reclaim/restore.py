@@ -10,7 +10,6 @@ owner is using it.
 """
 
 from contextlib import suppress
-from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
@@ -18,7 +17,6 @@ from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import NodeReclaim, ReclaimSource
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, returning_patch
-from homelab_autoscaler.lifecycle.observation.boot import Records
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.runtime import NotFoundError, patch_metadata
 from homelab_autoscaler.slot.reclaim_request import return_grace_end
@@ -45,14 +43,6 @@ def end_reclaim(client: Client, reclaim: NodeReclaim) -> None:
         if names.ANNOTATION_ENDED_BY_OPERATOR not in reclaim.metadata.annotations:
             patch_metadata(client, reclaim, {"annotations": {names.ANNOTATION_ENDED_BY_OPERATOR: "true"}})
         client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
-
-
-def end_manual_boot(snapshot: SlotSnapshot) -> dict[str, str | None]:
-    """Return the change that lets the operator power off a machine that it did not power on, once a user returns it."""
-    reclaim = snapshot.reclaim
-    if reclaim is None or names.ANNOTATION_ENDED_BY_OPERATOR in reclaim.metadata.annotations:
-        return {}
-    return Records(replace(snapshot.boot, manual=False), snapshot.command).changes(snapshot.slot)
 
 
 def _return_annotations(snapshot: SlotSnapshot, since: datetime, grace: timedelta) -> dict[str, str]:
@@ -86,7 +76,7 @@ class Restorer:
         Raises:
             ApiError: A write failed, for example because the slot or the node has changed since it was read.
         """
-        if annotations := end_manual_boot(snapshot) | _return_annotations(snapshot, since, self._grace):
+        if annotations := _return_annotations(snapshot, since, self._grace):
             patch_metadata(self._client, snapshot.slot, {"annotations": annotations})
         for job in snapshot.unfinished_jobs(names.JOB_TYPE_RECLAIM):
             # This is the leave Job. It would otherwise remove the machine from the cluster right after its return.

@@ -9,7 +9,7 @@ import orjson
 
 from homelab_api.meta import format_time
 from homelab_autoscaler.claim.names import truncate_name
-from homelab_autoscaler.formats.version import is_current
+from homelab_autoscaler.formats.version import is_readable_saved_setting
 from homelab_autoscaler.saved.kinds import SAVED_KINDS
 from homelab_autoscaler.slot.annotation_values import read_time
 
@@ -90,8 +90,7 @@ class Unusable(NamedTuple):
 
 def parse_entry(config_map: ConfigMap) -> Entry | Unusable:
     """Return the content of a ConfigMap whose name has `NAME_PREFIX`."""
-    if not is_current(config_map):
-        # A new format must convert these ConfigMaps too.
+    if not is_readable_saved_setting(config_map):
         return Unusable("has a format that this version cannot read. Upgrade the operator")
     data, damaged = config_map.data, Unusable("is damaged")
     try:

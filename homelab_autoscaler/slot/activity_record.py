@@ -22,6 +22,8 @@ class ActivityRecord(RecordWithDefaults):
     """What uses the machine, or why the check failed."""
     answered_at: Time | None = None
     """When the Job with that answer ended."""
+    idle_since: Time | None = None
+    """Since when every answer has been idle."""
     job_uid: Text = ""
     """That Job, so that its answer counts only once."""
     heartbeat_lost: Flag = False

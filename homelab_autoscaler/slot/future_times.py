@@ -13,7 +13,7 @@ TOLERANCE: Final = timedelta(minutes=5)
 """The clocks of a cluster differ slightly, and a smaller error delays a timer only by that much."""
 NOT_EVENTS: Final = frozenset(
     {
-        *("until", "startup_until", "deadline_at", "claim_expires_at"),  # Ends, which are in the future anyway.
+        *("until", "deadline_at", "claim_expires_at"),  # Ends, which are in the future anyway.
         "time_added",  # A copy from the Node, which the operator would write again.
         "energy",  # It corrects itself.
         "probe",  # Its time identifies a boot.

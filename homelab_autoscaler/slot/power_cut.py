@@ -10,8 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Reason, UpsState
-from homelab_autoscaler.slot.boot_record import Boot
-from homelab_autoscaler.slot.power_off_command import PowerOffCommand
+from homelab_autoscaler.slot.boot import Boot
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -61,7 +60,7 @@ def find_power_cut(group: Group | None) -> PowerCut | None:
 def unclaimed_since_resume(slot: Node, group: Group | None, claims: Iterable[NodeClaim]) -> datetime | None:
     """Return when the pool resumed, if the machine has been on since then and any source may still claim it."""
     at = group.status.ups.resumed_at if group and group.status.ups else None
-    if at is None or (boot := Boot.read(slot)).is_owners or PowerOffCommand.read(slot).succeeded:
+    if at is None or (boot := Boot.read(slot)).is_reclaim_due or Boot.read(slot).command.succeeded:
         return None
     last = slot.status.last_claim
     if (boot.since or at) > at + _RESUME_TOLERANCE or (last and last.requested_at and last.requested_at >= at):

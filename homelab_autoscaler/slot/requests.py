@@ -147,9 +147,14 @@ class StoredRequests(RecordWithDefaults):
         return self.claim.partition("/")[2]
 
     @property
+    def is_requested_by_user(self) -> bool:
+        """Whether *on*, a running command or `wake` asks for the machine to be on."""
+        return bool(self.on or self.scripts or self.wake)
+
+    @property
     def has_requests(self) -> bool:
         """Whether anything in the record asks for the machine to be on."""
-        return bool(self.on or self.scripts or self.wake or self.adopted or self.untested)
+        return self.is_requested_by_user or self.adopted or self.untested
 
     def without_ended(self, now: datetime) -> StoredRequests:
         """Return the record without the entries whose end has passed."""

@@ -12,7 +12,7 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_autoscaler.slot.power_off_command import Failure, Outcome
+from homelab_autoscaler.slot.boot.record import Failure, Outcome
 from homelab_autoscaler.slot.record import Count, Duration, Flag, Name, RecordWithDefaults, Text, Time
 
 if TYPE_CHECKING:

@@ -1,7 +1,7 @@
 """Describes what happens to a machine when its last request ends, in the same words for all views and actions."""
 
 from homelab_api.v2alpha1 import DisplayStatus, Node, PowerState, SlotPhase
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.depends_on import HostRecord
 from homelab_autoscaler.slot.power_test import STARTUP_CHANGED, needs_retest
 

@@ -4,10 +4,11 @@ from typing import TYPE_CHECKING
 
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, NodeClaim
-from homelab_autoscaler.claim.sources import AUTOSCALER, AUTOSCALER_NAME, MANUAL, source_of
+from homelab_autoscaler.claim.sources import AUTOSCALER, AUTOSCALER_NAME, MANUAL, MANUAL_POWER_ON, source_of
 from homelab_autoscaler.claim.take_back import TakeBack
 from homelab_autoscaler.claim.validation import invalid_claim_fields
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
+from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.power_cut import why_claim_rejected
 from homelab_autoscaler.slot.requests import why_kept_off
 from homelab_autoscaler.webhook.rejection import reject
@@ -91,7 +92,9 @@ class ClaimValidator:
         if slot.deleting:
             yield FieldCause("spec.slotRef", f'Forbidden: slot "{slot.name}" is being deleted', "FieldValueForbidden")
         group = self._get_group(slot.namespace, slot.group) if slot.group else None
-        if rejection := why_kept_off(slot, self._now()) or why_claim_rejected(slot, group):
+        follows_outside_boot = source_of(claim) is MANUAL_POWER_ON and Boot.read(slot).kept_since is not None
+        kept_off = "" if follows_outside_boot else why_kept_off(slot, self._now())
+        if rejection := kept_off or why_claim_rejected(slot, group):
             yield FieldCause("spec.slotRef", f"Forbidden: {rejection}", "FieldValueForbidden")
         others = [other for other in self._claims_of_slot(claim.namespace, slot.name) if other.name != claim.name]
         if not _may_replace(claim, TakeBack(slot, others)):

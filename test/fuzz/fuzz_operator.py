@@ -48,13 +48,13 @@ from homelab_autoscaler.schedule.backend.capi.node import applied_taints
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
 from homelab_autoscaler.schedule.parser import parse_override
 from homelab_autoscaler.settings import Settings
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.job_identity import identify_job
 from homelab_autoscaler.slot.lock import read_lock
 from homelab_autoscaler.slot.paused_timers import PausedTimers
 from homelab_autoscaler.slot.pod_policy import PodPolicy
-from homelab_autoscaler.slot.power_off_command import PowerOffCommand
+from homelab_autoscaler.slot.boot.record import PowerOffCommand
 from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_autoscaler.slot.probe_record import ProbeRecord
 from homelab_autoscaler.slot.reclaim_request import read_reclaim_request
@@ -137,7 +137,7 @@ def annotations(data):
     assert_short(*(repr(taint) for taint in applied_taints(node)), repr(parse_override(values)))
     pause, shutdowns = PausedTimers.read(claim), ShutdownProgress.read(slot)
     assert_short(repr(pause and pause.deadline), repr(Boot.read(slot)))
-    assert_short(shutdowns.job_name, shutdowns.claim_uid, PowerOffCommand.read(slot).error)
+    assert_short(shutdowns.job_name, shutdowns.claim_uid, Boot.read(slot).command.error)
     assert ShutdownProgress.parse(shutdowns.serialize()) is not None
     for record_type in (Boot, PowerOffCommand, PowerTest, ProbeRecord):
         assert_short(repr(record_type.read(slot)))

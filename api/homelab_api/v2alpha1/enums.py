@@ -253,7 +253,6 @@ class SlotCondition(ConditionType):
     INVALID_SLOT = "InvalidSlot", Polarity.PROBLEM_IF_TRUE
     EXHAUSTED = "Exhausted", Polarity.PROBLEM_IF_TRUE
     # The slot has an orphaned shutdown: its machine may be on, and no claim records that any more.
-    SHUTDOWN_PENDING = "ShutdownPending", Polarity.PROBLEM_IF_TRUE
     JOB_FAILED = "JobFailed", Polarity.PROBLEM_IF_TRUE
     """Why the last Job failed, as reported by its power driver or by Kubernetes."""
     POWER_UNKNOWN = "PowerUnknown", Polarity.PROBLEM_IF_TRUE

@@ -13,7 +13,7 @@ spec:
   interval: 1h
   url: oci://registry.example/me/charts/homelab-autoscaler  # if the registry is private, add secretRef
   ref:
-    tag: 0.6.0
+    tag: 0.7.0
   layerSelector:
     mediaType: application/vnd.cncf.helm.chart.content.v1.tar+gzip
     operation: copy

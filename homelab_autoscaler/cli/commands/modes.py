@@ -36,7 +36,7 @@ from homelab_autoscaler.cli.wait import (
     ready_goal,
     wait_seconds,
 )
-from homelab_autoscaler.lifecycle.rules.standalone import LEFT_ON
+from homelab_autoscaler.lifecycle.rules.left_on import LEFT_ON
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview
 from homelab_autoscaler.slot.power_test import is_under_test, needs_retest

@@ -8,12 +8,13 @@ from rich.text import Text
 
 from homelab_api import names
 from homelab_api.conditions import sanitize_message
-from homelab_api.v2alpha1 import DisplayStatus, Reason, SlotCondition
+from homelab_api.v2alpha1 import DisplayStatus, Reason
 from homelab_api.v2alpha1.probe import ProbeState
 from homelab_autoscaler.cli.program import for_terminal
 from homelab_autoscaler.lifecycle.status import observed_power
 from homelab_autoscaler.phase.observation import observe
-from homelab_autoscaler.slot.boot_record import has_orphaned_shutdown, needs_shutdown, stored_boot
+from homelab_autoscaler.slot.boot import Boot
+from homelab_autoscaler.slot.boot.record import DevicePower, State
 from homelab_autoscaler.util.local_time import format_local
 from homelab_autoscaler.util.sorting import natural_key
 from homelab_autoscaler.views.machine import MachineObjects, group_by_slot
@@ -190,14 +191,13 @@ def _powered_on_slots(snapshot: PoolSnapshot) -> Iterator[PoweredOnMachine]:
 
 def _reason_may_be_on(machine: MachineObjects, node: CoreNode | None) -> str:
     """Return why a machine without a kubelet heartbeat may still be on, or "" if nothing suggests that."""
-    slot, claims, boot = machine.slot, machine.claims, stored_boot(machine.slot, machine.claims)
-    # The snapshot has no Leases, so it cannot confirm that the heartbeat has stopped.
-    if any(needs_shutdown(claim, boot, appears_off=False) for claim in claims):
-        return "it was powered on, and no shutdown has been confirmed since"
-    if has_orphaned_shutdown(boot, claims):
-        return "it was powered on for a NodeClaim that no longer exists, and no shutdown has been confirmed since"
-    if any(entry.type == SlotCondition.POWER_UNKNOWN and entry.status == "True" for entry in slot.status.conditions):
-        return "no shutdown was confirmed (PowerUnknown)"
+    slot, boot = machine.slot, Boot.read(machine.slot)
+    if boot.state is State.STARTING:
+        return "it was powered on, and does not respond yet"
+    if boot.is_reported_on:
+        return "it does not respond, but its power device or its activity check shows that it is on"
+    if boot.state is not State.OFF and boot.device is not DevicePower.OFF:
+        return "it does not respond, and no shutdown has been confirmed"
     if node is None:
         is_probed = slot.status.probe is not None and slot.status.probe.state is not ProbeState.NOT_ALLOWED
         return "it has not been probed" if slot.spec.probe and not is_probed else ""

@@ -7,7 +7,7 @@ import structlog
 
 from homelab_api import names
 from homelab_api.meta import format_duration, format_time
-from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, PowerState, Reason, SlotCondition
+from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, Reason, SlotCondition
 from homelab_api.v2alpha1.request import MAX_REQUESTS
 from homelab_autoscaler.claim.attempts import next_attempt
 from homelab_autoscaler.claim.deadlines import is_past_deadline
@@ -19,7 +19,6 @@ from homelab_autoscaler.controllers.claim.cleanup import claims_to_summarize, re
 from homelab_autoscaler.controllers.claim.heartbeat import check_heartbeat
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.lifecycle.rules.conditions import with_start_problem
-from homelab_autoscaler.lifecycle.rules.earlier_boot import earlier_boot_deadline
 from homelab_autoscaler.lifecycle.rules.next_claim import has_new_user_request
 from homelab_autoscaler.lifecycle.rules.pause import found_machine_running, updated_claim_pause
 from homelab_autoscaler.runtime import patch_metadata
@@ -148,9 +147,7 @@ def _find_exceeded_startup_limit(
             f"`homelab-autoscaler on {claim.slot_name}` to try again"
         )
         return Failure(Reason.ATTEMPT_LIMIT_EXCEEDED, message)
-    boot_deadline = earlier_boot_deadline(snapshot, deps.settings) if snapshot.power is PowerState.OFF else None
-    is_overdue = is_past_deadline(claim, snapshot.now) or (boot_deadline is not None and snapshot.now >= boot_deadline)
-    if is_overdue and PausedTimers.read_active(claim, snapshot.now) is None:
+    if is_past_deadline(claim, snapshot.now) and PausedTimers.read_active(claim, snapshot.now) is None:
         return _describe_missed_deadline(snapshot, claim)
     return None
 
@@ -168,6 +165,6 @@ def _describe_missed_deadline(snapshot: SlotSnapshot, claim: NodeClaim) -> Failu
 
 def _is_finalizer_missing(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     """Return whether the claim lacks the operator's finalizer, although its startup has begun."""
-    # A pending shutdown for this claim shows that its startup Job may have powered the machine on.
-    may_be_on = snapshot.boot.claim_uid == claim.uid and claim.status.job_name != ""
+    startup = snapshot.boot.startup
+    may_be_on = startup is not None and startup.claim_uid == claim.uid and claim.status.job_name != ""
     return not claim.committed and (may_be_on or claim.status.started_at is not None or claim.phase is ClaimPhase.READY)

@@ -26,12 +26,11 @@ from homelab_api.v2alpha1 import (
 from homelab_autoscaler.claim.attempts import needs_summary, summarize_claim
 from homelab_autoscaler.claim.stored_requests import is_recorded
 from homelab_autoscaler.claim.transitions import end_reason
-from homelab_autoscaler.lifecycle.rules import missing_kubelet, standalone
-from homelab_autoscaler.lifecycle.rules.earlier_boot import was_superseded_during_boot
+from homelab_autoscaler.lifecycle.rules.left_on import is_left_on, why_left_on
 from homelab_autoscaler.phase import can_finalize_claim
-from homelab_autoscaler.runtime import ConflictError, NotFoundError, patch_metadata
+from homelab_autoscaler.runtime import ConflictError, NotFoundError
 from homelab_autoscaler.runtime.client.objects import remove_finalizer
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot.record import State
 from homelab_autoscaler.slot.job_identity import is_requested_by
 from homelab_autoscaler.slot.reclaim_request import is_created_before_return_grace_end
 
@@ -46,7 +45,7 @@ _DEFAULT_TTL: Final = NodeClaimSpec.model_fields["ttl_seconds_after_finished"].d
 
 
 def reconcile_deleting(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
-    """Complete a deleted claim once its machine is confirmed off, abandoned, or cannot be shut down.
+    """Complete a deleted claim once its machine no longer responds, is abandoned, or is left on.
 
     Returns:
         When to check again, or None if the claim was completed.
@@ -54,16 +53,16 @@ def reconcile_deleting(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
     if _is_abandoned(snapshot, claim):
         _complete(deps, claim, Reason.ABANDONED, "a user set the abandon annotation, so the machine may still be on")
         return None
-    has_running_job = _has_unfinished_job(snapshot, claim)
-    was_off = can_finalize_claim(snapshot.decision_input()) or snapshot.has_outlived_claim
-    if not has_running_job and (was_off or standalone.is_left_on(snapshot)):
-        _complete(deps, claim, end_reason(claim), "" if was_off else standalone.why_left_on(snapshot))
-        return None
-    if not has_running_job and (unknown := missing_kubelet.why_shutdown_is_dropped(snapshot, claim, deps.settings)):
-        deps.slot_status.set_conditions(snapshot.slot, unknown)
-        _complete(deps, claim, end_reason(claim), unknown.message, power_unknown=True)
+    is_down = can_finalize_claim(snapshot.decision_input())
+    if not _has_unfinished_job(snapshot, claim) and (is_down or snapshot.has_outlived_claim or is_left_on(snapshot)):
+        _complete(deps, claim, end_reason(claim), _why_may_be_on(snapshot) if is_down else why_left_on(snapshot))
         return None
     return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
+
+
+def _why_may_be_on(snapshot: SlotSnapshot) -> str:
+    is_off = snapshot.boot.state is State.OFF or snapshot.command.succeeded
+    return "" if is_off else "the machine does not respond, and no power-off was confirmed, so it may still be on"
 
 
 def complete_before_boot(deps: ControllerDependencies, claim: NodeClaim, reason: Reason) -> None:
@@ -71,23 +70,14 @@ def complete_before_boot(deps: ControllerDependencies, claim: NodeClaim, reason:
     deps.claim_status.transition(claim, ClaimPhase.COMPLETED, reason, "the claim ended before its boot started")
 
 
-def _complete(
-    deps: ControllerDependencies, claim: NodeClaim, reason: Reason, warning: str = "", *, power_unknown: bool = False
-) -> None:
-    """Complete the claim.
-
-    `warning` explains why the machine may still be on, or is "" if it is off. `power_unknown` also sets the claim's
-    PowerUnknown condition.
-    """
+def _complete(deps: ControllerDependencies, claim: NodeClaim, reason: Reason, warning: str = "") -> None:
+    """Complete the claim. `warning` explains why the machine may still be on, or is "" if it is off."""
     if warning:
         condition_reason = reason if reason is Reason.ABANDONED else "ShutdownNotConfirmed"
         observed_off = new_condition(ClaimCondition.MACHINE_OBSERVED_OFF, None, condition_reason, warning)
     else:
         observed_off = new_condition(ClaimCondition.MACHINE_OBSERVED_OFF, True, "ConfirmedOff", "")
-    changes = [observed_off]
-    if power_unknown:
-        changes.append(new_condition(ClaimCondition.POWER_UNKNOWN, True, "ShutdownNotConfirmed", warning))
-    deps.claim_status.transition(claim, ClaimPhase.COMPLETED, reason, warning, conditions=changes)
+    deps.claim_status.transition(claim, ClaimPhase.COMPLETED, reason, warning, conditions=[observed_off])
 
 
 def _has_unfinished_job(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
@@ -135,15 +125,12 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
     requeue_at = snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
     if _has_unfinished_job(snapshot, claim):
         return requeue_at
-    if claim.phase is ClaimPhase.COMPLETED or _is_abandoned(snapshot, claim) or standalone.is_left_on(snapshot):
+    if claim.phase is ClaimPhase.COMPLETED or _is_abandoned(snapshot, claim) or is_left_on(snapshot):
         return _clean_up_and_remove_finalizer(deps, snapshot, claim)
     # The claim failed, so its machine may still be on.
     owning_claim = snapshot.owning_claim
     if owning_claim is not None and owning_claim.active:
-        # The active claim takes the pending shutdown over once it has its own finalizer. While it relies on this
-        # claim's boot, it must not look as if it had found the machine running, or it would have no timeout.
-        relies_on_boot = owning_claim.phase is ClaimPhase.PENDING and was_superseded_during_boot(claim)
-        is_passed = owning_claim.committed and not relies_on_boot
+        is_passed = owning_claim.committed  # The active claim is now responsible for the machine.
         return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=False) if is_passed else requeue_at
     if claim.status.reason is Reason.EMERGENCY_RECLAIM:
         return (
@@ -156,11 +143,7 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
     confirmed_off = (
         owning_claim is not None and owning_claim.uid == claim.uid and can_finalize_claim(snapshot.decision_input())
     )
-    is_gone = claim.status.reason is Reason.MACHINE_GONE and not claim.status.shutdown_job_name
-    unknown = missing_kubelet.why_shutdown_is_dropped(snapshot, claim, deps.settings)
-    if unknown and (is_gone or snapshot.claim_needs_shutdown(claim)):
-        deps.slot_status.set_conditions(snapshot.slot, unknown)
-    elif (not confirmed_off or snapshot.is_requested_without_wake(claim)) and not left_to_owner:
+    if not confirmed_off and not left_to_owner:
         return requeue_at
     return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=confirmed_off)
 
@@ -168,7 +151,7 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
 def _clean_up_and_remove_finalizer(
     deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim, *, delete_node: bool = True
 ) -> datetime | None:
-    """Delete the Kubernetes node if allowed, close the slot's pending shutdown and remove the finalizer.
+    """Delete the Kubernetes node if allowed, and remove the finalizer.
 
     The finalizer is removed last, so that the claim still exists to repeat the cleanup after a crash.
 
@@ -176,14 +159,10 @@ def _clean_up_and_remove_finalizer(
         When to requeue if the node cannot be deleted yet, or None once the finalizer is removed.
     """
     # A stopped heartbeat is not enough to delete the node. A shutdown Job must also have succeeded.
-    if delete_node and snapshot.shutdown_succeeded_since_boot and can_finalize_claim(snapshot.decision_input()):
+    if delete_node and snapshot.boot.is_shut_down and can_finalize_claim(snapshot.decision_input()):
         off_at = claim.status.finished_at if claim.phase is ClaimPhase.COMPLETED else snapshot.shutdown_ended_at()
         if requeue_at := deps.node_deleter.delete_or_wait(snapshot, off_at):
             return requeue_at
-    if (boot := Boot.read(snapshot.slot)).claim_uid == claim.uid:
-        patch_metadata(
-            deps.client, snapshot.slot, {"annotations": boot.without_pending_shutdown().changes_to(snapshot.slot)}
-        )
     _remove_finalizer(deps, claim)
     return None
 

@@ -19,8 +19,8 @@ from homelab_autoscaler.claim.deadlines import boot_window, heartbeat_lost_at
 from homelab_autoscaler.lifecycle.rules.mass_failure import (
     detect_mass_failure,
 )
-from homelab_autoscaler.lifecycle.rules.missing_kubelet import PROBE_FAILED
 from homelab_autoscaler.lifecycle.rules.pause import timeout_start
+from homelab_autoscaler.lifecycle.rules.silence import PROBE_FAILED
 from homelab_autoscaler.lifecycle.status import observed_power
 from homelab_autoscaler.maintenance.plan import upgrade_wait_end
 
@@ -62,6 +62,9 @@ def check_heartbeat(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
     # The reboot of an upgrade can take longer than a boot window.
     if delay_end := upgrade_wait_end(snapshot) or _mass_failure_delay_end(deps, snapshot, claim):
         return min(delay_end, next_poll)
+    if not deps.request_input(snapshot).wakes and not snapshot.must_postpone_release(claim):
+        deps.claim_factory.release(claim, Reason.EXPIRED)  # Nothing needs the machine to come back.
+        return None
     problem = "the probe has failed" if snapshot.slot.spec.probe else "the kubelet sent no heartbeat"
     message = (
         f"{problem} for {format_duration(snapshot.now - lost_at)}. Check whether the machine is "

@@ -96,7 +96,7 @@ class PodRequests:
 
 def _may_wake(snapshot: SlotSnapshot) -> bool:
     """Return whether the machine is claimed, or went down during a drain that its pods can still take back."""
-    take_back, is_down = snapshot.take_back, not (snapshot.is_running or snapshot.boot.is_owners)
+    take_back, is_down = snapshot.take_back, not (snapshot.is_running or snapshot.boot.is_reclaim_due)
     return snapshot.live_claim is not None or bool(is_down and take_back.released_uid and not take_back.may_have_sent)
 
 
@@ -107,4 +107,4 @@ def _may_keep_on(inputs: RequestInput) -> bool:
         return True
     is_starting = boot.since and snapshot.now - boot.since < _NODE_STARTUP_WAIT
     may_serve = snapshot.is_running and (is_starting or snapshot.node is None)  # Only a Node has to accept pods.
-    return not boot.is_owners and (snapshot.is_usable or bool(may_serve))
+    return not boot.is_reclaim_due and (snapshot.is_usable or bool(may_serve))

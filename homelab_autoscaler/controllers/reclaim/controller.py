@@ -26,9 +26,10 @@ from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.formats.version import awaits_conversion
 from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.rules.holds import keep_for
 from homelab_autoscaler.reclaim.leave_job import LeaveJobResult, LeaveJobRunner
 from homelab_autoscaler.reclaim.request import clear_request
-from homelab_autoscaler.reclaim.restore import Restorer, end_manual_boot, end_reclaim
+from homelab_autoscaler.reclaim.restore import Restorer, end_reclaim
 from homelab_autoscaler.reclaim.steps import Step, StepRunner
 from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ControllerBuilder, Manager, Result, patch_metadata, reread
 from homelab_autoscaler.runtime.client.objects import add_finalizer, remove_finalizer
@@ -176,7 +177,7 @@ class ReclaimReconciler:
     def _keep_reclaimed(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner) -> Result:
         """Keep pods and Jobs off the machine until its owner returns it.
 
-        An owner who reclaimed the machine by pressing its power button returns it by leaving it powered off.
+        An owner who reclaimed the machine by pressing its power button returns it by leaving it off or idle.
         """
         ends_at = None
         if reclaim.spec.source is ReclaimSource.POWER_BUTTON:
@@ -231,8 +232,6 @@ class ReclaimReconciler:
         ejection, the slot controller removes the cordon and the taint.
         """
         if reclaim.deleting:
-            if annotations := end_manual_boot(snapshot):
-                patch_metadata(self._deps.client, snapshot.slot, {"annotations": annotations})
             remove_finalizer(self._deps.client, reclaim, names.FINALIZER_RECLAIM)
             return Result()
         message = (
@@ -269,7 +268,10 @@ class ReclaimReconciler:
 
 
 def _button_reclaim_end(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:
-    """Return when a PowerButton reclaim ends because the machine has had time to reboot, or None while it runs."""
+    """Return when a PowerButton reclaim ends because the machine is idle or has had time to reboot, or None."""
+    record = snapshot.activity
+    if record.idle_since and record.answered_at and record.answered_at - record.idle_since >= keep_for(snapshot):
+        return snapshot.now
     if not snapshot.decision_input().off_confirmed:
         return None
     group, down_since = snapshot.group, snapshot.observation.since

@@ -5,14 +5,14 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.v2alpha1 import ClaimCondition, Node
+from homelab_api.v2alpha1 import ClaimCondition, Node, ReclaimSource
 from homelab_autoscaler.claim.names import job_name
-from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.demand.idle_claims import AWAITS_ACTIVITY_CHECK, release_due_at
 from homelab_autoscaler.lifecycle.drain.policy import current_drain_start
 from homelab_autoscaler.lifecycle.jobs.client import has_check_container, job_timeout_start
 from homelab_autoscaler.lifecycle.jobs.command import PROBE_TIMEOUT_SECONDS, build_activity_check_command, has_counters
-from homelab_autoscaler.lifecycle.rules import activity
+from homelab_autoscaler.lifecycle.rules import activity, holds, silence
+from homelab_autoscaler.lifecycle.step import CONTINUE, StepResult
 from homelab_autoscaler.power.result import USE_ANSWERS, Activity, PowerResult
 from homelab_autoscaler.runtime import ConflictError, patch_metadata
 from homelab_autoscaler.slot.activity_record import ActivityRecord
@@ -37,16 +37,29 @@ _JOB_LIMIT: Final = timedelta(seconds=2 * PROBE_TIMEOUT_SECONDS)
 
 
 def check_activity(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResult) -> StepResult:
-    """Keep asking the machine while an earlier step or the idle release waits for an answer."""
+    """Keep asking the machine while an earlier step, the idle release, a reclaim or a silence needs an answer."""
     slot = snapshot.slot
     if slot.spec.activity_check is None and ActivityRecord.annotation not in slot.metadata.annotations:
         return CONTINUE
     wait = next((entry for entry in result.conditions if entry.reason in _WAIT_REASONS), None) or _idle_wait(snapshot)
+    ask_at = None if wait else _next_question_at(snapshot, deps.settings)
     try:
+        if ask_at is not None and find_check_job(deps, slot) is None:
+            return StepResult(_ask(deps, snapshot, ask_at))
         requeue_at = _advance(deps, snapshot, wait, needs_baseline=_needs_baseline(snapshot))
     except ConflictError:  # An earlier step has written the slot.
         requeue_at = deps.after_requeue_delay(snapshot.now)
     return StepResult(requeue_at, (wait,) if wait else ())
+
+
+def _next_question_at(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:
+    """Return when to ask although no power-off waits for the answer, or None."""
+    claim, reclaim = snapshot.live_claim, snapshot.reclaim
+    if snapshot.slot.spec.activity_check is None or (claim is not None and claim.is_starting_up):
+        return None
+    if reclaim is not None and reclaim.spec.source is ReclaimSource.POWER_BUTTON and snapshot.is_running:
+        return _next_check_at(snapshot, settings)
+    return None if snapshot.has_pending_shutdown and not claim else silence.check_question_at(snapshot, settings)
 
 
 def _idle_wait(snapshot: SlotSnapshot) -> Condition | None:
@@ -59,7 +72,8 @@ def _idle_wait(snapshot: SlotSnapshot) -> Condition | None:
 def _needs_baseline(snapshot: SlotSnapshot) -> bool:
     """Return whether the idle timeout is running for a machine whose check measures its load."""
     claim = snapshot.owning_claim
-    is_idle = snapshot.kept_on_until or (claim is not None and release_due_at(claim, snapshot.group))
+    is_held = holds.kept_until(snapshot) or holds.grace_until(snapshot)
+    is_idle = is_held or (claim is not None and release_due_at(claim, snapshot.group))
     return bool(is_idle) and snapshot.is_running and not snapshot.is_reclaimed and has_counters(snapshot.slot)
 
 
@@ -78,9 +92,15 @@ def _advance(
         kept = ActivityRecord() if _is_claimed_in_new_boot(snapshot) else record.without_answer()
         _store(deps, snapshot, replace(kept, baseline_at=record.baseline_at if needs_baseline else None))
         return _take_baseline(deps, snapshot) if needs_baseline else None
+    ask_at = snapshot.now if wait in (None, activity.CHECKING) else _next_check_at(snapshot, deps.settings)
+    return _ask(deps, snapshot, ask_at)
+
+
+def _ask(deps: ControllerDependencies, snapshot: SlotSnapshot, ask_at: datetime) -> datetime:
+    """Store that an answer is awaited, and start the check if its time has come. Return when to requeue."""
+    record = snapshot.activity
     due_since = record.due_since or snapshot.now.replace(microsecond=0)
     _store(deps, snapshot, replace(record, due_since=due_since, baseline_at=None))
-    ask_at = snapshot.now if wait in (None, activity.CHECKING) else _next_check_at(snapshot, deps.settings)
     return ask_at if snapshot.now < ask_at else _create_job(deps, snapshot)
 
 
@@ -121,7 +141,7 @@ def _create_job(deps: ControllerDependencies, snapshot: SlotSnapshot) -> datetim
     if check := activity.current_check(snapshot):
         slot = snapshot.slot
         command = build_activity_check_command(slot, check, deps.options.jobs.driver_image())
-        deps.jobs.create_probe(deps.build_job(_job_name(slot), names.JOB_TYPE_ACTIVITY, slot, None, command))
+        deps.jobs.create_if_absent(deps.build_job(_job_name(slot), names.JOB_TYPE_ACTIVITY, slot, None, command))
     return deps.after_retry_interval(snapshot.now)
 
 

@@ -6,9 +6,8 @@ from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, PowerState
-from homelab_autoscaler.controllers.slot import pending_shutdown
+from homelab_autoscaler.controllers.slot import slot_finalizer
 from homelab_autoscaler.controllers.slot.conditions import find_older_slot
-from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, has_drain_changes
@@ -16,6 +15,7 @@ from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.operation import rollback
 from homelab_autoscaler.lifecycle.rules import annotation_repair, conditions
 from homelab_autoscaler.lifecycle.shutdown.monitor import lost_job_changes
+from homelab_autoscaler.lifecycle.step import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.phase import RuleName, matching_rule
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.reclaim.restore import Restorer
@@ -28,12 +28,12 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 
-def finish_missed_return(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
+def finish_missed_return(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Finish returning a machine to the cluster if its NodeReclaim was force-deleted."""
-    return Restorer(deps).finish_missed_return(snapshot)
+    return stop_and_requeue(deps, snapshot) if Restorer(deps).finish_missed_return(snapshot) else CONTINUE
 
 
-def restore_protected_node(deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:
+def restore_protected_node(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Remove the operator's cordon and taints from a node that has become protected, even if the slot is invalid."""
     node = snapshot.node
     writer = NodeWriter(deps.client, deps.protection.removal_reason) if snapshot.is_reclaimed else deps.node_writer
@@ -41,6 +41,7 @@ def restore_protected_node(deps: ControllerDependencies, snapshot: SlotSnapshot)
     if node and is_protected and not find_older_slot(snapshot.slot, deps.cached.slots_for_node(node.name)):
         with suppress(ConflictError, NotFoundError):  # The node's watch event triggers another reconcile.
             writer.try_apply(node, cleanup_patch(node))  # `ErrorReporter` requeues after an error.
+    return CONTINUE
 
 
 def repair_annotations(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -114,11 +115,11 @@ def clean_up_powered_off(deps: ControllerDependencies, snapshot: SlotSnapshot) -
         # The heartbeat counts as stopped only after the kubelet's Lease has stayed unchanged for this long.
         result = StepResult(requeue_at=snapshot.now + timedelta(seconds=deps.settings.heartbeat_timeout))
     # A stopped heartbeat (`off_confirmed`) is not enough to delete the node. A shutdown Job must also have succeeded.
-    if inputs.off_confirmed and snapshot.owning_claim is None and snapshot.shutdown_succeeded_since_boot:
+    if inputs.off_confirmed and snapshot.owning_claim is None and snapshot.boot.is_shut_down:
         requeue_at = deps.node_deleter.delete_or_wait(snapshot, off_since=snapshot.shutdown_ended_at())
         if requeue_at is not None:
             return result | StepResult(requeue_at=requeue_at)  # For example, volumes have not detached yet.
-    pending_shutdown.clean_up(deps, snapshot)
+    slot_finalizer.clean_up(deps, snapshot)
     return result
 
 

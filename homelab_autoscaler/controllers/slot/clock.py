@@ -3,9 +3,9 @@
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle.rules import clock_repair
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
+from homelab_autoscaler.lifecycle.step import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.runtime import patch_metadata, steady_for
 from homelab_autoscaler.slot.future_times import rewound
 

@@ -14,7 +14,6 @@ from homelab_api.v2alpha1 import ClaimPhase, SlotCondition
 from homelab_api.v2alpha1.probe import ProbeState
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.claim.sources import describe_requester, is_background
-from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.lifecycle.observation.identity import WRONG_MACHINE_HINT
 from homelab_autoscaler.lifecycle.status import observed_power
 from homelab_autoscaler.phase import describe_deletion
@@ -247,32 +246,6 @@ def _with_stable_message(snapshot: SlotSnapshot, change: Condition) -> Condition
     return change.model_copy(update={"message": observed_power.stable_message(change.message, existing.message)})
 
 
-def orphaned_shutdown_condition(snapshot: SlotSnapshot) -> Condition | None:
-    """Return a condition if a shutdown is pending although its claim is gone, or None."""
-    if not snapshot.has_orphaned_shutdown:
-        return None
-    message = (
-        f"the machine may have been powered on for a claim (UID {snapshot.boot.claim_uid}) that was force-deleted or "
-        "lost its finalizer. Unless it is requested, it will be powered off before it becomes available again"
-    )
-    return new_condition(SlotCondition.SHUTDOWN_PENDING, True, "ClaimMissing", message)
-
-
 def is_abandoned(slot: Node) -> bool:
     """Return whether a user has set the `abandon` annotation, which ends the wait until the machine is off."""
     return slot.metadata.annotations.get(names.ANNOTATION_ABANDON) == slot.uid
-
-
-def power_resolved_condition(snapshot: SlotSnapshot) -> Condition | None:
-    """Return the condition that clears PowerUnknown, or None if it is not set or has to stay.
-
-    It is cleared if the slot is abandoned, or if a shutdown Job has succeeded since the power state became unknown.
-    """
-    unknown_since = power_unknown_since(snapshot.slot)
-    if unknown_since is None:
-        return None
-    if is_abandoned(snapshot.slot):
-        return new_condition(SlotCondition.POWER_UNKNOWN, False, "Abandoned", "a user set the abandon annotation")
-    is_shut_down = snapshot.command.succeeded and (snapshot.command.at or unknown_since) >= unknown_since
-    resolved = new_condition(SlotCondition.POWER_UNKNOWN, False, "ShutdownSucceeded", "a later shutdown Job succeeded")
-    return resolved if is_shut_down else None

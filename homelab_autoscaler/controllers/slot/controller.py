@@ -21,13 +21,13 @@ from homelab_autoscaler.controllers.slot import (
     finalizer,
     hosts,
     operations,
-    pending_shutdown,
     records,
     requests,
+    slot_finalizer,
     status,
     wake,
 )
-from homelab_autoscaler.controllers.slot.result import StepResult, Steps, stop_and_requeue
+from homelab_autoscaler.controllers.slot.steps import Steps
 from homelab_autoscaler.formats.version import awaits_conversion
 from homelab_autoscaler.lifecycle.operation.rollback import (
     abort_without_group,
@@ -38,6 +38,7 @@ from homelab_autoscaler.lifecycle.operation.watch import resolve_stopped_job, wa
 from homelab_autoscaler.lifecycle.powered_off import update_kept_node
 from homelab_autoscaler.lifecycle.probes import probe_power
 from homelab_autoscaler.lifecycle.startup.cancel import cancel_obsolete_startup
+from homelab_autoscaler.lifecycle.step import StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle.tampering import delete_tampered_jobs
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
 
@@ -51,24 +52,24 @@ if TYPE_CHECKING:
 
 
 def reconcile_slot(steps: Steps) -> bool:
-    """Observe, find the requests, apply the decision table, check the guards and act. Return whether to report."""
+    """Run the stages in order. Return whether to report the result."""
+    snapshot = steps.snapshot
     if steps.run(_sync_saved_settings):
         return False
-    if steps.snapshot.has_unreadable_record:
-        steps.run(watch_job, wake.repeat_startup)  # They stop the Jobs that have not sent their command yet.
+    if snapshot.has_unreadable_record:
+        _stop_obsolete_jobs(steps)
         return True
-    if _observe(steps):
+    if _record(steps) or _repair(steps):
         return False  # A write has made the snapshot outdated.
-    if not _may_operate(steps):
+    _stop_obsolete_jobs(steps)
+    if snapshot.group is None and not snapshot.is_reclaimed:
+        _undo_shutdown_without_group(steps)
+    if steps.run(status.check_config):
         return True
-    with steps.ignoring_denials():
-        if not (_finish_earlier_work(steps) or _serve_requests(steps) or _act(steps)):
-            steps.run(cleanup.clear_stale_lock, cleanup.clean_up_powered_off, probe_power)
-    with steps.ignoring_denials():
-        steps.run(partial(activity.check_activity, result=steps.result))
-    steps.run(hosts.report_unavailable_host)  # Replaces any other wait, because sources choose slots by it.
-    with steps.ignoring_denials():
-        steps.run(partial(status.copy_waits_to_claim, result=steps.result), update_kept_node)
+    if snapshot.is_reclaimed:
+        _follow_reclaim(steps)
+    elif not snapshot.extra_claims:
+        _operate(steps)
     return True
 
 
@@ -81,33 +82,46 @@ def _sync_saved_settings(deps: ControllerDependencies, snapshot: SlotSnapshot) -
     return StepResult(deps.after_retry_interval(snapshot.now) if freeze else None)  # The ConfigMaps are not watched.
 
 
-def _observe(steps: Steps) -> bool:
-    """Store what has happened. A misconfigured or reclaimed slot needs this too."""
-    return steps.run(
-        pause_drain,
-        clock.correct_times,
-        boot.record_boot,
-        records.store_records,
-        pending_shutdown.sync,
-        cleanup.finish_missed_return,
-        delete_tampered_jobs,
-    )
+def _record(steps: Steps) -> bool:
+    """Store what has happened in the slot's records. A misconfigured or reclaimed slot needs this too."""
+    return steps.run(pause_drain, clock.correct_times, boot.record_boot, records.store_records)
 
 
-def _may_operate(steps: Steps) -> bool:
-    """Stop what must not run. Return whether the slot is valid, is not reclaimed and has at most one active claim."""
-    snapshot = steps.snapshot
+def _repair(steps: Steps) -> bool:
+    """Undo what other parties have done to the slot's finalizer, its NodeReclaim and its Jobs."""
+    return steps.run(slot_finalizer.sync, cleanup.finish_missed_return, delete_tampered_jobs)
+
+
+def _stop_obsolete_jobs(steps: Steps) -> None:
+    """Stop the Jobs whose command must no longer be sent."""
     with steps.ignoring_denials():
         steps.run(watch_job)
     with steps.ignoring_denials():
-        steps.run(wake.repeat_startup)  # This also deletes a wake Job that must no longer run.
-        if snapshot.group is None and not snapshot.is_reclaimed:
-            steps.run(resolve_stopped_job, abort_without_group, end_grace_period_without_group)
-    if steps.run(status.check_config):
-        return False
-    if snapshot.is_reclaimed:
-        steps.run(update_kept_node, cleanup.unlock_after_reclaim, partial(activity.check_activity, result=steps.result))
-    return not snapshot.is_reclaimed and not snapshot.extra_claims
+        steps.run(wake.stop_wake_job)
+
+
+def _undo_shutdown_without_group(steps: Steps) -> None:
+    with steps.ignoring_denials():
+        steps.run(resolve_stopped_job, abort_without_group, end_grace_period_without_group)
+
+
+def _follow_reclaim(steps: Steps) -> None:
+    """End the operation that a reclaim has interrupted, and find out whether the owner still uses the machine."""
+    steps.run(update_kept_node, cleanup.unlock_after_reclaim, partial(activity.check_activity, result=steps.result))
+
+
+def _operate(steps: Steps) -> None:
+    """Bring a valid slot with at most one active claim closer to its requests. Only this stage sends power commands."""
+    with steps.ignoring_denials():
+        steps.run(wake.repeat_startup)
+    with steps.ignoring_denials():
+        if not (_finish_earlier_work(steps) or _serve_requests(steps) or _start_or_shut_down(steps)):
+            _tidy_up_and_probe(steps)
+    with steps.ignoring_denials():
+        steps.run(partial(activity.check_activity, result=steps.result))
+    steps.run(hosts.report_unavailable_host)  # Replaces any other wait, because sources choose slots by it.
+    with steps.ignoring_denials():
+        steps.run(partial(status.copy_waits_to_claim, result=steps.result), update_kept_node)
 
 
 def _finish_earlier_work(steps: Steps) -> bool:
@@ -122,7 +136,6 @@ def _finish_earlier_work(steps: Steps) -> bool:
         operations.record_finished_job,
         operations.record_missing_shutdown_job,
         operations.uncount_inhibited_job,
-        pending_shutdown.give_up_if_unconfirmed,
     )
 
 
@@ -131,9 +144,14 @@ def _serve_requests(steps: Steps) -> bool:
     return steps.run(requests.list_requests_on_claim, requests.sync_node, requests.sync_claim)
 
 
-def _act(steps: Steps) -> bool:
+def _start_or_shut_down(steps: Steps) -> bool:
     """Trigger the operation that the decision table requests, if its guards allow it. Return whether one is open."""
     return steps.run(operations.trigger_due_operation, cleanup.abort_obsolete_drain, operations.follow_operation)
+
+
+def _tidy_up_and_probe(steps: Steps) -> None:
+    """Do what is only safe between two operations."""
+    steps.run(cleanup.clear_stale_lock, cleanup.clean_up_powered_off, probe_power)
 
 
 def _report(steps: Steps) -> None:

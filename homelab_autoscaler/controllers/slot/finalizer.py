@@ -20,7 +20,6 @@ from homelab_api.v2alpha1 import Node, NodeReclaim
 from homelab_autoscaler.claim.stored_requests import are_claims_intact
 from homelab_autoscaler.controllers.claim.cleanup import delete_claim_of_deleted_slot
 from homelab_autoscaler.controllers.slot import conditions, records
-from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend, list_slot_jobs, recorded_job_names
 from homelab_autoscaler.lifecycle.node.patches import (
@@ -32,6 +31,7 @@ from homelab_autoscaler.lifecycle.node.patches import (
 from homelab_autoscaler.lifecycle.operation.watch import resolve_stopped_job
 from homelab_autoscaler.lifecycle.powered_off import clear_suspended
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
+from homelab_autoscaler.lifecycle.step import CONTINUE, StepResult
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.runtime import NotFoundError, Result, get_or_none, patch_metadata
 from homelab_autoscaler.runtime.client.objects import remove_finalizer
@@ -66,7 +66,7 @@ def finalize(deps: ControllerDependencies, cached: SlotSnapshot) -> Result:
     started_jobs = [job for job in jobs if not (job.deleting or is_awaiting_unsuspend(job))]
     for job in started_jobs:
         deps.job_stopper.stop(snapshot, job)
-    if started_jobs or resolve_stopped_job(deps, snapshot) or _save_requests(deps, snapshot):
+    if started_jobs or resolve_stopped_job(deps, snapshot).stop or _save_requests(deps, snapshot):
         return Result(requeue_after=deps.settings.requeue_delay)
     if names.FINALIZER_SLOT in slot.metadata.finalizers:
         for conflict in find_device_conflicts(slot, deps.cached.slots_for_device):
@@ -138,13 +138,14 @@ def delete_orphaned_reclaim(deps: ControllerDependencies, request: Request, slot
     return Result()
 
 
-def clear_abandon_annotation(deps: Dependencies, snapshot: SlotSnapshot) -> None:
+def clear_abandon_annotation(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
     """Remove the `abandon` annotation once it has taken effect, so that it does not apply to the slot's next claim.
 
-    The annotation is still needed while the slot's PowerUnknown condition is true, and while a claim waits for its
+    The annotation is still needed while the boot record has the machine as on, and while a claim waits for its
     machine to shut down.
     """
     slot = snapshot.slot
     awaits_shutdown = any(claim.holds_machine and not claim.wants_machine for claim in snapshot.claims)
-    if conditions.is_abandoned(slot) and not (awaits_shutdown or power_unknown_since(slot)):
+    if conditions.is_abandoned(slot) and not (awaits_shutdown or snapshot.boot.is_reported_on):
         patch_metadata(deps.client, slot, {"annotations": {names.ANNOTATION_ABANDON: None}})
+    return CONTINUE

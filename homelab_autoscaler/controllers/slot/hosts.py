@@ -2,9 +2,9 @@
 
 from typing import TYPE_CHECKING
 
-from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.lifecycle.rules.conditions import waiting
 from homelab_autoscaler.lifecycle.rules.hosts import find_host_problem
+from homelab_autoscaler.lifecycle.step import CONTINUE, StepResult
 from homelab_autoscaler.slot.depends_on import HOST_UNAVAILABLE
 
 if TYPE_CHECKING:

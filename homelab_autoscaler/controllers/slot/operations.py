@@ -10,8 +10,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, SlotCondition
 from homelab_autoscaler import phase
 from homelab_autoscaler.claim.deadlines import is_past_deadline, stuck_timeout
-from homelab_autoscaler.controllers.slot.owner import leave_to_owner
-from homelab_autoscaler.controllers.slot.result import CONTINUE, STOP, StepResult, stop_and_requeue
+from homelab_autoscaler.controllers.slot import owner
 from homelab_autoscaler.controllers.slot.status import publish_if_changed
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.fsm import NodeFSM, end_operation
@@ -23,7 +22,7 @@ from homelab_autoscaler.lifecycle.node.patches import has_drain_changes
 from homelab_autoscaler.lifecycle.operation import rollback
 from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd, RequeueError, TransitionContext
 from homelab_autoscaler.lifecycle.rules import conditions
-from homelab_autoscaler.lifecycle.rules.earlier_boot import earlier_boot_deadline
+from homelab_autoscaler.lifecycle.rules.earlier_startup import earlier_startup_end
 from homelab_autoscaler.lifecycle.rules.pause import (
     cordon_pause_end,
     found_machine_running,
@@ -34,10 +33,11 @@ from homelab_autoscaler.lifecycle.rules.throttle import has_boot_limit
 from homelab_autoscaler.lifecycle.shutdown import monitor as shutdown_monitor
 from homelab_autoscaler.lifecycle.startup import launch as startup
 from homelab_autoscaler.lifecycle.startup import monitor as startup_monitor
+from homelab_autoscaler.lifecycle.step import CONTINUE, STOP, StepResult, stop_and_requeue
 from homelab_autoscaler.phase import MachineState, Operation, next_event
+from homelab_autoscaler.slot.boot.record import Failure
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.lock import LockKind, read_lock
-from homelab_autoscaler.slot.power_off_command import Failure
 
 if TYPE_CHECKING:
     from homelab_api.core import Job
@@ -124,14 +124,15 @@ def record_missing_shutdown_job(deps: ControllerDependencies, snapshot: SlotSnap
     return stop_and_requeue(deps, snapshot)
 
 
-def uncount_inhibited_job(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
-    """Give the claim back the attempt of a Job that an inhibitor refused. Return whether that was necessary."""
+def uncount_inhibited_job(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Give the claim back the attempt of a Job that an inhibitor refused."""
     claim, record = snapshot.owning_claim, snapshot.shutdown_progress
     if claim is None or record.ended_at is None or snapshot.command.failure is not Failure.INHIBITED:
-        return False
-    if is_counted := claim.status.shutdown_job_name == record.job_name:
-        deps.claim_status.revert_shutdown_attempt(claim, record.job_name)
-    return is_counted
+        return CONTINUE
+    if claim.status.shutdown_job_name != record.job_name:
+        return CONTINUE
+    deps.claim_status.revert_shutdown_attempt(claim, record.job_name)
+    return stop_and_requeue(deps, snapshot)
 
 
 def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -139,7 +140,7 @@ def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
     if not needs_monitor(snapshot):
         return CONTINUE
     result = StepResult(stop=True, monitor=True)
-    if snapshot.unfinished_jobs() and (deadline := earlier_boot_deadline(snapshot, deps.settings)):
+    if snapshot.unfinished_jobs() and (deadline := earlier_startup_end(snapshot)):
         result |= StepResult(deadline, (conditions.earlier_startup_running(),))
     result |= _report_already_on_wait(deps, snapshot)
     if (snapshot.node or snapshot.is_running) and (problem := unusable_node_wait(snapshot)):
@@ -162,8 +163,10 @@ def _trigger(deps: ControllerDependencies, ctx: TransitionContext, operation: Op
                 return StepResult(monitor=True)
         assert ctx.blocked is not None
         result = _handle_blocked(deps, ctx, operation, ctx.blocked)
-        if ctx.job is None and ctx.blocked.reason == events.POWERED_ON_BY_OWNER:
-            result |= leave_to_owner(deps, ctx.snapshot)
+        if ctx.blocked.effect is Effect.DRAIN_AND_RECLAIM:
+            result |= owner.drain_and_reclaim(deps, ctx.snapshot)
+        elif ctx.blocked.effect is Effect.DRAIN_AND_LEAVE:
+            result |= owner.drain_and_leave_on(deps, ctx.snapshot)
     except RequeueError as wait:
         result |= StepResult(wait.requeue_at, wait.conditions)
     except LockHeldError as error:
@@ -236,14 +239,14 @@ def _report_deferred(deps: ControllerDependencies, snapshot: SlotSnapshot, messa
 
 
 def _delete_obsolete_job(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job) -> None:
-    """Delete a suspended Job that is no longer needed, and undo the progress record or pending shutdown it caused."""
+    """Delete a suspended Job that is no longer needed, and undo the records that it caused."""
     log.info("deleting suspended Job that is no longer needed", slot=snapshot.slot.name, job=job.name)
     if not deps.jobs.cancel(job):
         return  # The Job may have run, so it counts as lost.
     if job_type(job) == names.JOB_TYPE_SHUTDOWN:
         rollback.unlock_as_aborted(deps, snapshot, job.name)
     else:
-        rollback.cancel_pending_shutdown(deps, snapshot, job)
+        rollback.forget_startup(deps, snapshot, job)
 
 
 def _report_already_on_wait(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

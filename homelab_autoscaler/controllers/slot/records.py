@@ -10,6 +10,7 @@ from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
 from homelab_autoscaler.lifecycle.rules.hosts import is_active
 from homelab_autoscaler.lifecycle.rules.user_requests import is_test_over, updated_record
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
+from homelab_autoscaler.lifecycle.step import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.runtime import steady_for
 from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.depends_on import HostRecord
@@ -26,12 +27,13 @@ _KEEP_ENDED: Final = timedelta(days=1)
 """How long the clock can be ahead before a mode that has ended too early is lost."""
 
 
-def store_records(deps: ControllerDependencies, cached: SlotSnapshot) -> bool:
-    """Write all changes in one patch, and return whether there were any. A stale cache could undo a user's command."""
+def store_records(deps: ControllerDependencies, cached: SlotSnapshot) -> StepResult:
+    """Write all changes in one patch. A stale cache could undo a user's command."""
     snapshot = deps.uncached_snapshots.read(*cached.key) if _all_changes(deps, cached) else None
-    if snapshot is not None:
-        patch_slot_records(deps.client, snapshot.slot, _all_changes(deps, snapshot))
-    return snapshot is not None
+    if snapshot is None:
+        return CONTINUE
+    patch_slot_records(deps.client, snapshot.slot, _all_changes(deps, snapshot))
+    return stop_and_requeue(deps, snapshot)
 
 
 def _all_changes(deps: ControllerDependencies, snapshot: SlotSnapshot) -> dict[str, str | None]:
@@ -61,7 +63,7 @@ def _host_changes(deps: ControllerDependencies, snapshot: SlotSnapshot) -> dict[
     recorded = HostRecord.read(slot)
     for name in recorded.dependents:
         other = deps.cached.slots.get(name, slot.namespace)
-        is_off = snapshot.shutdown_succeeded_since_boot and not snapshot.may_be_running
+        is_off = snapshot.boot.is_shut_down and not snapshot.may_be_running
         if other.spec.unsupported_reason if other else not is_off:
             dependents.add(name)
 

@@ -15,16 +15,18 @@ from homelab_autoscaler.claim.create import NewClaim, SlotUnavailableError
 from homelab_autoscaler.claim.sources import MANUAL, SCHEDULE, SOURCES, WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.stored_requests import was_claimed_as_earlier_slot
 from homelab_autoscaler.controllers.claim.cleanup import complete_before_boot
-from homelab_autoscaler.controllers.slot.result import StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle.guards.base import GuardInput
 from homelab_autoscaler.lifecycle.guards.shutdown import adoptable
 from homelab_autoscaler.lifecycle.node.patches import grace_cordon_patch, scale_down_patch, should_disable_scale_down
+from homelab_autoscaler.lifecycle.observation.forced_silence import forced_shutdown_at
 from homelab_autoscaler.lifecycle.rules import conditions
 from homelab_autoscaler.lifecycle.rules.next_claim import claim_due_at, describe_next_claim, find_next_request
 from homelab_autoscaler.lifecycle.rules.requests import RequestInput, find_veto
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
+from homelab_autoscaler.lifecycle.step import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
+from homelab_autoscaler.slot.boot.force import force_end
 from homelab_autoscaler.slot.power_test import PowerTest, is_under_test
 from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.ups.shedding import claim_to_shed
@@ -81,6 +83,8 @@ def _next_change_at(deps: ControllerDependencies, inputs: RequestInput) -> datet
     snapshot, test = inputs.snapshot, PowerTest.read(inputs.snapshot.slot)
     times = [deps.after_retry_interval(snapshot.now) if entry.is_polled else entry.until for entry in inputs.requests]
     times += [entry.until for entry in (snapshot.keep_off, snapshot.freeze, test) if entry]
+    if snapshot.is_forced_off:
+        times += [force_end(snapshot.keep_off, snapshot.boot, snapshot.now), forced_shutdown_at(snapshot)]
     return min((at for at in times if at and at > snapshot.now), default=None)
 
 
@@ -138,22 +142,23 @@ def _find_end_reason(deps: ControllerDependencies, inputs: RequestInput) -> Reas
     return Reason.EXPIRED if source is MANUAL and until and until <= snapshot.now else source.end_reason
 
 
-def list_requests_on_claim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
-    """Update the active claim's `status.requests`. Return whether it was written."""
+def list_requests_on_claim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Update the active claim's `status.requests`."""
     claim, counted = snapshot.live_claim, deps.request_input(snapshot).counted[:MAX_REQUESTS]
     if claim is None or not claim.status.attempt or not counted:  # The claim controller writes the first list.
-        return False
-    return deps.claim_status.set_requests(claim, [request.to_status() for request in counted]) is not claim
+        return CONTINUE
+    written = deps.claim_status.set_requests(claim, [request.to_status() for request in counted])
+    return CONTINUE if written is claim else stop_and_requeue(deps, snapshot)
 
 
-def sync_node(deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:
+def sync_node(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Cordon the node during its schedule's grace period, and protect it from a scale-down while it is requested.
 
     Once the claim is released, the cordon belongs to the drain.
     """
     claim, node, group = snapshot.live_claim, snapshot.node, snapshot.group
     if not (claim and claim.phase is ClaimPhase.READY and node and group) or snapshot.identity.wrong_machine_message:
-        return
+        return CONTINUE
     # The node's watch event follows a conflict, and `ErrorReporter` requeues after any other error.
     with suppress(ConflictError, NotFoundError):
         node, _ = deps.node_writer.try_apply(
@@ -162,3 +167,4 @@ def sync_node(deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:
         if (counted := deps.request_input(snapshot).counted) and snapshot.freeze is None:
             in_grace_period = all(request.source is SCHEDULE and not request.wakes for request in counted)
             deps.node_writer.try_apply(node, grace_cordon_patch(node, in_grace_period=in_grace_period))
+    return CONTINUE

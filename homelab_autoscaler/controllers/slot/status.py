@@ -11,22 +11,28 @@ from homelab_autoscaler.claim.status import cleared_wait_conditions, publish_con
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.job_failure import lasting_job_failure
 from homelab_autoscaler.controllers.slot.node_warnings import capacity_mismatch_condition, skipped_metadata_condition
-from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
+from homelab_autoscaler.energy.accounting import power_unknown_since
+from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.base import GuardInput
 from homelab_autoscaler.lifecycle.guards.table import all_blockers
 from homelab_autoscaler.lifecycle.node.features import missing_features_condition
 from homelab_autoscaler.lifecycle.node.memory import dropped_keys_condition
 from homelab_autoscaler.lifecycle.node.retention import node_kept_condition
 from homelab_autoscaler.lifecycle.probes import power_mismatch_condition
-from homelab_autoscaler.lifecycle.rules import missing_kubelet
+from homelab_autoscaler.lifecycle.rules import silence
 from homelab_autoscaler.lifecycle.rules.conditions import for_claim, last_job_failure
 from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
+from homelab_autoscaler.lifecycle.status.silence import describe_all_clear, silence_condition
+from homelab_autoscaler.lifecycle.step import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.maintenance.conditions import blocked_condition, boot_failed_condition
 from homelab_autoscaler.phase import Operation, next_event, next_history_expiry
-from homelab_autoscaler.runtime import ConflictError, NotFoundError, patch_metadata
+from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ConflictError, NotFoundError, patch_metadata
+from homelab_autoscaler.slot.boot.record import State
 from homelab_autoscaler.slot.remembered_node import RememberedNode
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
     from homelab_api.meta import Condition
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
@@ -44,7 +50,7 @@ _MANAGED_CONDITIONS: Final = (
     SlotCondition.LOCKED,
     SlotCondition.WAITING,
     SlotCondition.STARTUP_PAUSED,
-    SlotCondition.SHUTDOWN_PENDING,
+    SlotCondition.POWER_UNKNOWN,
     SlotCondition.JOB_FAILED,
     SlotCondition.TOKEN_NOT_MOUNTED,
     SlotCondition.WRONG_MACHINE,
@@ -61,11 +67,12 @@ _MANAGED_CONDITIONS: Final = (
 """The conditions that this controller sets while they apply and removes afterwards."""
 
 
-def report_leftover(deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:
+def report_leftover(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Report an unfinished migration."""
     error = new_condition(SlotCondition.INVALID_SLOT, True, "NotMigrated", snapshot.leftover_message)
     publish_if_changed(deps, snapshot, error, reason=error.type)
     deps.slot_status.write_reconciled(snapshot, [error], ())
+    return CONTINUE
 
 
 def check_config(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -97,15 +104,16 @@ def report_node_retention(deps: ControllerDependencies, snapshot: SlotSnapshot) 
     return result | stop_and_requeue(deps, snapshot)
 
 
-def copy_waits_to_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResult) -> None:
+def copy_waits_to_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResult) -> StepResult:
     """Copy the conditions that explain a delay to the active claim, and clear those that no longer apply."""
     claim = snapshot.owning_claim
     if claim is None or not claim.active:
-        return
+        return CONTINUE
     copied = for_claim(result.conditions)
     cleared = [entry for entry in cleared_wait_conditions(claim) if not find_condition(copied, entry.type)]
     with suppress(ConflictError, NotFoundError):  # The claim's watch event triggers another reconcile.
         deps.claim_status.set_conditions(claim, *copied, *cleared)
+    return CONTINUE
 
 
 def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResult) -> StepResult:
@@ -114,9 +122,8 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
     states = (
         conditions.autoscaler_condition(snapshot),
         conditions.exhausted_condition(snapshot, deps.settings),
-        conditions.orphaned_shutdown_condition(snapshot),
         conditions.token_not_mounted_condition(slot, deps.options.pod_policy),
-        conditions.power_resolved_condition(snapshot),
+        silence_condition(deps.request_input(snapshot)),
         conditions.shared_machine_id_condition(snapshot),
         conditions.shared_provider_id_condition(snapshot.node, deps.cached.nodes),
         deps.power_status.current_condition(snapshot),
@@ -138,8 +145,7 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
     for warning in filter(None, warnings):
         publish_if_changed(deps, snapshot, warning, reason=warning.type)
         changes.append(warning)
-    renamed = conditions.renamed_node_condition(snapshot, deps.cached.slots_for_node)
-    needs_human = renamed or _kubelet_missing(snapshot)
+    needs_human = conditions.renamed_node_condition(snapshot, deps.cached.slots_for_node)
     # It must not replace a NeedsHuman condition that reports another problem.
     if needs_human is not None and all(entry.type != needs_human.type for entry in changes):
         changes.append(needs_human)
@@ -148,12 +154,15 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
     managed = _MANAGED_CONDITIONS if slot.spec.power else (*_MANAGED_CONDITIONS, SlotCondition.POWER)
     publish_condition_warnings(deps.recorder, slot, changes)
     obsolete = [condition_type for condition_type in managed if condition_type not in reported]
+    _publish_all_clear(deps, snapshot, obsolete)
     requests = [request.to_status() for request in deps.request_input(snapshot).requests[:MAX_REQUESTS]]
     if not deps.slot_status.write_reconciled(snapshot, changes, obsolete, requests, _delays(deps, snapshot, result)):
         return StepResult(requeue_at=deps.after_requeue_delay(snapshot.now))
     # Reconcile again when the oldest history entry has to be dropped from the status.
     expiry = next_history_expiry(slot.status, deps.settings)
-    return StepResult(requeue_at=max(expiry, deps.after_requeue_delay(snapshot.now)) if expiry else None)
+    overdue_at = silence.overdue_at(snapshot, deps.settings) if snapshot.boot.state is not State.OFF else None
+    written = StepResult(max(expiry, deps.after_requeue_delay(snapshot.now)) if expiry else None)
+    return written | StepResult(overdue_at if overdue_at and snapshot.now < overdue_at else None)
 
 
 def _delays(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResult) -> list[PowerOffDelay]:
@@ -167,11 +176,11 @@ def _delays(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepRe
     return [PowerOffDelay(reason=reason, message=sanitize_message(text, 1024)) for text, reason in delays.items()]
 
 
-def _kubelet_missing(snapshot: SlotSnapshot) -> Condition | None:
-    reported = find_condition(snapshot.slot.status.conditions, SlotCondition.POWER_UNKNOWN)
-    if not (reported and missing_kubelet.is_reported(snapshot.slot)) or snapshot.is_running or snapshot.is_reclaimed:
-        return None
-    return new_condition(SlotCondition.NEEDS_HUMAN, True, reported.reason, reported.message)
+def _publish_all_clear(deps: ControllerDependencies, snapshot: SlotSnapshot, obsolete: Collection[str]) -> None:
+    """Publish that the reported problem of a silent machine has ended. This comes before the write, like the warning."""
+    if SlotCondition.POWER_UNKNOWN in obsolete and power_unknown_since(snapshot.slot):
+        message = describe_all_clear(snapshot)
+        deps.recorder.event(snapshot.slot, "Normal", events.POWER_KNOWN, message, dedupe=DEDUPE_BY_REASON)
 
 
 def publish_if_changed(deps: ControllerDependencies, snapshot: SlotSnapshot, change: Condition, reason: str) -> None:

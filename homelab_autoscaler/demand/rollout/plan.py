@@ -22,11 +22,10 @@ from homelab_autoscaler.demand.rollout.detect import (
 )
 from homelab_autoscaler.demand.rollout.requests import ROLLOUT_TIMEOUT, ends_at, is_cancelled
 from homelab_autoscaler.phase import observed_power
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.ignored_pods import is_ignored
 from homelab_autoscaler.slot.moved_pods import owner_uid
 from homelab_autoscaler.slot.power_cut import unclaimed_since_resume
-from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 from homelab_autoscaler.slot.rollout_record import ActiveRollout, RolloutRecord, RolloutWake
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
@@ -318,7 +317,7 @@ class RolloutPlanner:
         if isinstance(rollout.owner, PodSummary) and machine.group.spec.wake_on_demand is None:
             slot = machine.inputs.slot
             was_drained = owner_uid(rollout.owner) in shutdown.evicted_once
-            if was_drained or (Boot.read(slot).since and not PowerOffCommand.read(slot).succeeded):
+            if was_drained or (Boot.read(slot).since and not Boot.read(slot).command.succeeded):
                 return "is not woken for this pod, because a user may have powered it off"
         if earlier := machine.record.wakes.get(rollout.key):
             if rollout.key in machine.record.postponed:

@@ -212,7 +212,7 @@ class ShutdownDrainer:
         if snapshot.now < deadline:
             requeue_at = min(requeue_at, deadline)
             forces = effective_drain_spec(snapshot).on_timeout is OnDrainTimeout.FORCE
-            ending = "leaves the machine to its owner" if snapshot.boot.is_owners else "powers off the machine"
+            ending = "leaves the machine to its owner" if snapshot.boot.is_reclaim_due else "powers off the machine"
             action = (
                 f"the operator tries to delete the remaining pods and {ending}{describe_force_limit(snapshot)}"
                 if forces

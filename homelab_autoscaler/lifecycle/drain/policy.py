@@ -96,7 +96,7 @@ def pods_to_wait_for(snapshot: SlotSnapshot, pods: Sequence[Pod]) -> list[Pod]:
 
 def protects_pod_data(snapshot: SlotSnapshot) -> bool:
     """Return whether pods with data in an `emptyDir` stay. Only a forced shutdown or a reclaim may delete it."""
-    return snapshot.needs_drain and not (snapshot.is_forced_off or snapshot.boot.is_owners)
+    return snapshot.needs_drain and not (snapshot.is_forced_off or snapshot.boot.is_reclaim_due)
 
 
 def is_ignored_replacement(snapshot: SlotSnapshot, pod: Pod) -> bool:
@@ -181,7 +181,7 @@ def skips_waits(snapshot: SlotSnapshot) -> bool:
 def shed_drain_timeout(snapshot: SlotSnapshot) -> timedelta | None:
     """Return the pool's `ups.drainTimeout` while it is shedding, unless the machine is drained for its owner."""
     cut = snapshot.power_cut
-    is_shedding = cut is not None and cut.state is UpsState.SHEDDING and not snapshot.boot.is_owners
+    is_shedding = cut is not None and cut.state is UpsState.SHEDDING and not snapshot.boot.is_reclaim_due
     return cut.drain_timeout if cut and is_shedding else None
 
 

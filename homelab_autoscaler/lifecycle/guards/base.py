@@ -1,6 +1,6 @@
 """What a guard reads and returns."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 from datetime import datetime, timedelta
 from enum import Enum, auto
 from typing import TYPE_CHECKING
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class Effect(Enum):
-    """What a guard's `Blocked` result does to an operation that has begun but has not sent its power command.
+    """What a guard that blocks does to an operation that has begun but has not sent its power command.
 
     Every effect deletes an unsuspended Job whose power command has not begun. See `operation/watch.py`.
     """
@@ -33,48 +33,61 @@ class Effect(Enum):
     """Everything stays as it is, including a suspended Job."""
     CANCEL = auto()
     """A suspended Job is deleted, and the Node is uncordoned."""
+    DRAIN_AND_WAIT = auto()
+    """There is no Job yet. The Node is drained, and only the power command waits."""
+    DRAIN_AND_LEAVE = auto()
+    """There is no Job yet. The Node is drained, and the shutdown ends there."""
+    DRAIN_AND_RECLAIM = auto()
+    """There is no Job yet. The Node is drained, and the machine is reclaimed for its owner."""
 
 
 @dataclass(frozen=True, slots=True)
-class Blocked:
-    """The reason that an operation may not proceed now.
+class Delay:
+    """Why a guard blocks an operation. Its row in the table decides the effect.
 
     Attributes:
         reason: The reason of the condition, in CamelCase.
         message: The explanation for users. Keep it stable, because every change causes a status write.
         until: When to check again, or None to wait for a watch event.
-        effect: What happens to work that has begun.
         condition_type: The slot condition that reports the block. None if the block is brief or reported elsewhere.
         warning: The reason of a warning event to publish, or "".
         is_throttled: The startup waits for another boot. That does not count towards the claim's deadline.
         is_routine: The block is part of normal operation, so a Job that it delays gets no event.
-        allows_drain: The node is drained first, and only the power command waits.
     """
 
     reason: str
     message: str
     until: datetime | None = None
-    effect: Effect = Effect.DELAY
     condition_type: str | None = SlotCondition.WAITING
     warning: str = ""
     is_throttled: bool = False
     is_routine: bool = False
-    allows_drain: bool = False
 
     @classmethod
-    def from_condition(cls, condition: Condition, until: datetime | None, effect: Effect = Effect.DELAY) -> Blocked:
-        """Return the block that this slot condition reports."""
-        return cls(condition.reason, condition.message, until, effect, condition.type)
+    def from_condition(cls, condition: Condition, until: datetime | None) -> Delay:
+        """Return the delay that this slot condition reports."""
+        return cls(condition.reason, condition.message, until, condition.type)
 
     @classmethod
-    def without_condition(cls, reason: str, message: str, effect: Effect, until: datetime | None = None) -> Blocked:
-        """Return a block that sets no condition. The `explain` command still shows it."""
-        return cls(reason, message, until, effect, condition_type=None)
+    def without_condition(cls, reason: str, message: str, until: datetime | None = None) -> Delay:
+        """Return a delay that sets no condition. The `explain` command still shows it."""
+        return cls(reason, message, until, condition_type=None)
 
     @property
     def conditions(self) -> tuple[Condition, ...]:
-        """The slot condition that reports the block, if there is one."""
+        """The slot condition that reports the delay, if there is one."""
         return (new_condition(self.condition_type, True, self.reason, self.message),) if self.condition_type else ()
+
+    def with_effect(self, effect: Effect) -> Blocked:
+        """Return the block that has this cause."""
+        return Blocked(**{field.name: getattr(self, field.name) for field in fields(Delay)}, effect=effect)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Blocked(Delay):
+    """A delay, and what happens to work that has begun."""
+
+    effect: Effect
 
 
 class Mounts:
@@ -126,6 +139,10 @@ class OperatorState(SourceState):
         """Return why the boot limit of the slot's circuit delays its startup, or None."""
         return None
 
+    def has_current_heartbeat(self, _node_name: str, /) -> bool:
+        """Return whether the kubelet has renewed its Lease within the last seconds."""
+        return True
+
     def cooldown_until(self, _job: Job, _now: datetime, /) -> datetime | None:
         """Return when the Job's power devices may be used again, or None if they may be used now."""
         return None
@@ -142,6 +159,7 @@ class GuardInput:
         operator: What only the running operator knows.
         claim_uid: The UID of the claim that the operation is for, or "" for the shutdown of an unclaimed machine.
         job: The operation's Job, or None if it has none yet. It has not begun its power command.
+        is_repeat: The operation only repeats a startup for the live claim, in a wake Job.
     """
 
     operation: Operation
@@ -150,6 +168,7 @@ class GuardInput:
     operator: OperatorState
     claim_uid: str
     job: Job | None = None
+    is_repeat: bool = False
 
     @property
     def is_job_unsuspended(self) -> bool:

@@ -5,31 +5,34 @@ from datetime import datetime, timedelta
 from homelab_api.driver_catalog import is_relay
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
+from homelab_autoscaler.lifecycle.guards.base import Delay, GuardInput
 from homelab_autoscaler.lifecycle.rules import conditions
 from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.power.request import POWER_CYCLE_PAUSE
 
 
-def reclaimed(inputs: GuardInput) -> Blocked | None:
+def reclaimed(inputs: GuardInput) -> Delay | None:
     """No power command may reach a machine that its owner has reclaimed."""
     if not inputs.snapshot.is_reclaimed:
         return None
-    return Blocked.without_condition("Reclaimed", "the machine is reclaimed by its owner", Effect.CANCEL)
+    return Delay.without_condition("Reclaimed", "the machine is reclaimed by its owner")
 
 
-def invalid_slot(inputs: GuardInput) -> Blocked | None:
-    """Do nothing for a slot that is invalid, or while the controller of homecluster-dev/homelab-autoscaler runs."""
+def invalid_slot(inputs: GuardInput) -> Delay | None:
+    """Do nothing for a slot that is invalid."""
     snapshot = inputs.snapshot
     name_violation = inputs.operator.protection.name_violation(snapshot.node_name)
     message = snapshot.unsupported_spec or snapshot.slot.group_conflict or snapshot.namespace_conflict or name_violation
-    if message:
-        return Blocked.without_condition("InvalidSlot", message, Effect.CANCEL)
-    other, until = inputs.operator.other_controller(snapshot.now), inputs.retry_at
-    return Blocked("AnotherController", other, until, Effect.PAUSE) if other else None
+    return Delay.without_condition("InvalidSlot", message) if message else None
 
 
-def unobserved(inputs: GuardInput) -> Blocked | None:
+def other_controller(inputs: GuardInput) -> Delay | None:
+    """Do nothing while the controller of homecluster-dev/homelab-autoscaler runs."""
+    message = inputs.operator.other_controller(inputs.snapshot.now)
+    return Delay("AnotherController", message, inputs.retry_at) if message else None
+
+
+def unobserved(inputs: GuardInput) -> Delay | None:
     """Wait until this process has tried to read what the decision needs. Stored results may predate a restart."""
     snapshot, group, operator = inputs.snapshot, inputs.snapshot.group, inputs.operator
     is_startup = inputs.operation is Operation.START_NODE
@@ -37,6 +40,8 @@ def unobserved(inputs: GuardInput) -> Blocked | None:
     may_be_wanted = not is_startup and group and group.spec.wake_on_demand and not snapshot.is_kept_from_pods
     if any(machine and machine.awaits_probe for machine in (snapshot, *hosts)):
         subject = "the probe's result"
+    elif snapshot.has_unrecorded_boot:
+        subject = "the machine's new boot"
     elif group and group.spec.ups and not operator.has_checked_ups(group):
         subject = "the UPS"
     elif may_be_wanted and operator.are_pods_syncing() and operator.is_node_empty(snapshot.node_name):
@@ -44,10 +49,10 @@ def unobserved(inputs: GuardInput) -> Blocked | None:
     else:
         return None
     until = inputs.after(inputs.settings.requeue_delay)
-    return Blocked.without_condition("Unobserved", f"the operator has not read {subject} yet", Effect.PAUSE, until)
+    return Delay.without_condition("Unobserved", f"the operator has not read {subject} yet", until)
 
 
-def no_longer_requested(inputs: GuardInput) -> Blocked | None:
+def no_longer_requested(inputs: GuardInput) -> Delay | None:
     """The decision table must still request this operation for the same claim."""
     snapshot = inputs.snapshot
     claim = snapshot.owning_claim
@@ -64,38 +69,37 @@ def no_longer_requested(inputs: GuardInput) -> Blocked | None:
         message = "the operation is no longer needed"
     else:
         return None
-    return Blocked.without_condition("NotRequested", message, Effect.CANCEL)
+    return Delay.without_condition("NotRequested", message)
 
 
-def frozen(inputs: GuardInput) -> Blocked | None:
+def frozen(inputs: GuardInput) -> Delay | None:
     """A freeze stops all power actions in a pool."""
     if (freeze := inputs.snapshot.freeze) is None:
         return None
-    return Blocked(freeze.cause, freeze.describe("The machine is not powered on or off"), freeze.until, Effect.PAUSE)
+    return Delay(freeze.cause, freeze.describe("The machine is not powered on or off"), freeze.until)
 
 
-def shared_device(inputs: GuardInput) -> Blocked | None:
+def shared_device(inputs: GuardInput) -> Delay | None:
     """Send no command to a power device that could switch another slot's running or reclaimed machine."""
     conflict = inputs.operator.contested_device(inputs.snapshot.slot, inputs.operation)
     if conflict is None:
         return None
-    return Blocked(
+    return Delay(
         events.DEVICE_SHARED,
         f"{conflict.path}: {conflict.problem}, so a power command could reach the wrong machine. {conflict.fix}",
         inputs.retry_at,
-        Effect.CANCEL,
         SlotCondition.NEEDS_HUMAN,
         warning=events.DEVICE_SHARED,
     )
 
 
-def locked(inputs: GuardInput) -> Blocked | None:
+def locked(inputs: GuardInput) -> Delay | None:
     """Wait for a lock that another process or tool holds."""
     error = inputs.operator.lock_conflict(inputs.snapshot.slot)
-    return Blocked.from_condition(conditions.locked(error), error.until, Effect.PAUSE) if error else None
+    return Delay.from_condition(conditions.locked(error), error.until) if error else None
 
 
-def device_cooling_down(inputs: GuardInput) -> Blocked | None:
+def device_cooling_down(inputs: GuardInput) -> Delay | None:
     """Leave a pause between two Jobs that use the same power device. A relay stays off for ten seconds."""
     job = inputs.job
     until = inputs.operator.cooldown_until(job, inputs.snapshot.now) if job else None
@@ -103,7 +107,7 @@ def device_cooling_down(inputs: GuardInput) -> Blocked | None:
     if until is None:
         return None
     message = "pausing briefly after the previous Job on the same power device"
-    return Blocked("DeviceCooldown", message, until, Effect.PAUSE, condition_type=None, is_routine=True)
+    return Delay("DeviceCooldown", message, until, condition_type=None, is_routine=True)
 
 
 def _minimum_off_time_end(inputs: GuardInput) -> datetime | None:

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.lifecycle.lock import LockHeldError, SlotLocks
     from homelab_autoscaler.lifecycle.observation.cached_objects import CachedObjects
+    from homelab_autoscaler.lifecycle.observation.heartbeat import HeartbeatTracker
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.lifecycle.observation.snapshot_readers import (
         CachedSnapshotReader,
@@ -55,6 +56,7 @@ class _Readers(Protocol):
     snapshots: CachedSnapshotReader
     uncached_snapshots: UncachedSnapshotReader
     locks: SlotLocks
+    heartbeats: HeartbeatTracker
 
 
 class RunningOperatorState(OperatorState):
@@ -153,6 +155,10 @@ class RunningOperatorState(OperatorState):
         jobs = deps.client.list(Job, namespace, label_selector=selector).items
         claims, slots = deps.client.list(NodeClaim, namespace).items, deps.client.list(Node, namespace).items
         return find_circuit_wait(snapshot, deps.settings, jobs, claims, slots)
+
+    def has_current_heartbeat(self, node_name: str, /) -> bool:
+        """Read the kubelet's Lease, but only for the last check before a command."""
+        return not self.uncached or self._deps.heartbeats.is_current(node_name)
 
     def cooldown_until(self, job: Job, now: datetime, /) -> datetime | None:
         """Look up the cached Jobs that used the same devices."""

@@ -1,6 +1,7 @@
 """The table of all guards, and the pure functions that evaluate it. The first guard that blocks decides.
 
-docs/design/power-off.md is generated from this table.
+A guard's function only says whether its situation applies. Its row decides what follows. docs/design/power-off.md is
+generated from this table.
 """
 
 from dataclasses import dataclass
@@ -8,31 +9,36 @@ from enum import Enum
 from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.lifecycle.guards import common, shutdown, startup, use
+from homelab_autoscaler.lifecycle.guards.base import Effect
+from homelab_autoscaler.lifecycle.rules import left_on
+from homelab_autoscaler.lifecycle.rules.activity import must_pods_leave
+from homelab_autoscaler.lifecycle.rules.attempts import can_reuse_sequence
 from homelab_autoscaler.phase import Operation
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from homelab_autoscaler.lifecycle.guards.base import Blocked, GuardInput
+    from homelab_autoscaler.lifecycle.guards.base import Blocked, Delay, GuardInput
 
 
 class Result(Enum):
-    """What happens to an operation in a guard's situation, in the words of the docs."""
+    """What happens to an operation in a guard's situation, in the words of the docs. See `_find_effect`."""
 
     UNTOUCHED = "No drain and no command"
-    NO_COMMAND = "No command"
-    RECLAIMED = "Drained, then reclaimed for its owner"
+    FROZEN = "Stays as it is"
+    CANCELLED = "No command. A drain is undone"
+    PAUSED = "Pauses"
     WAITS = "Waits"
-    WAITS_FOR_OFF = "Waits for `off`"
-    WAITS_FOR_SHED_NODES = "Ignored. In a power cut, waits for the nodes that mount it and are being shut down"
-    WAITS_FOR_DRAIN = "Waits, as the pool's `drain` specifies"
-    DELETES_POD = "The pod is deleted"
+    WAITS_IN_SERVICE = "Waits in service"
+    WAITS_FOR_ANSWER = "Waits for the answer"
+    LEFT_DRAINED = "Drained, and left on"
+    RECLAIMED = "Drained, then reclaimed for its owner"
     IGNORED = "Ignored"
 
 
+UNTOUCHED, FROZEN, CANCELLED, PAUSED, WAITS, IN_SERVICE, FOR_ANSWER, LEFT_DRAINED, RECLAIMED, IGNORED = Result
 STARTUP, SHUTDOWN = (Operation.START_NODE,), (Operation.SHUTDOWN_NODE,)
 BOTH = STARTUP + SHUTDOWN
-UNTOUCHED, NO_COMMAND, WAITS, IGNORED = Result.UNTOUCHED, Result.NO_COMMAND, Result.WAITS, Result.IGNORED
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,117 +47,179 @@ class Guard:
 
     Attributes:
         situation: When the row applies, for users.
-        check: Returns why the operation may not proceed, or None. It has no side effects. It is None in the row that
-            the drain carries out.
+        check: Returns why the operation may not proceed, or None. It has no side effects.
         ordinary: The result for a startup, or for a shutdown that is not forced.
-        forced: The result with `--force`, a kill switch or a power cut. With `IGNORED`, the check does not run.
+        forced: The result for a shutdown with `--force`, a kill switch or a power cut.
         operations: The operations that the guard applies to.
         stops_unsuspended_job: False if the guard only decides when an operation begins.
+        stops_repeat: False if a wake Job ignores the guard.
         is_internal: The row is part of every operation, so the docs and the slot's status leave it out.
     """
 
     situation: str
-    check: Callable[[GuardInput], Blocked | None] | None
+    check: Callable[[GuardInput], Delay | None]
     ordinary: Result = WAITS
     forced: Result = WAITS
     operations: tuple[Operation, ...] = SHUTDOWN
     stops_unsuspended_job: bool = True
+    stops_repeat: bool = True
     is_internal: bool = False
+
+    def result_for(self, inputs: GuardInput) -> Result:
+        """Return what happens if the situation applies. With `IGNORED`, the check does not run."""
+        if inputs.operation not in self.operations:
+            return IGNORED
+        if (inputs.is_job_unsuspended and not self.stops_unsuspended_job) or (
+            inputs.is_repeat and not self.stops_repeat
+        ):
+            return IGNORED
+        is_forced = inputs.operation is Operation.SHUTDOWN_NODE and inputs.snapshot.is_forced_off
+        return self.forced if is_forced else self.ordinary
 
 
 # fmt: off
 GUARDS: Final = (
     Guard("The machine is reclaimed",
           common.reclaimed, UNTOUCHED, UNTOUCHED, BOTH),
-    Guard("The slot is invalid, or another project's controller for slots is running",
+    Guard("The slot is invalid",
           common.invalid_slot, UNTOUCHED, UNTOUCHED, BOTH),
-    Guard("The operator has not yet read the probe, the UPS or the pods",
-          common.unobserved, WAITS, WAITS, BOTH, stops_unsuspended_job=False, is_internal=True),
+    Guard("Another project's controller for slots is running",
+          common.other_controller, FROZEN, FROZEN, BOTH),
+    Guard("The operator has not yet read the probe, the UPS or the pods, or stored a new boot",
+          common.unobserved, PAUSED, PAUSED, BOTH, stops_unsuspended_job=False, is_internal=True),
     Guard("The decision table no longer requests the operation for this claim",
-          common.no_longer_requested, NO_COMMAND, NO_COMMAND, BOTH, is_internal=True),
-    Guard("The machine is requested, even before its next claim exists. A failed boot still gets one power cycle",
-          shutdown.wanted, NO_COMMAND, IGNORED),
+          common.no_longer_requested, CANCELLED, CANCELLED, BOTH, stops_repeat=False, is_internal=True),
+    Guard("The machine is requested, even before its next claim exists",
+          shutdown.still_requested, WAITS, IGNORED),
+    Guard("The machine is about to be adopted",
+          shutdown.adopting, WAITS, IGNORED),
     Guard("The pool is frozen",
-          common.frozen, UNTOUCHED, UNTOUCHED, BOTH),
+          common.frozen, FROZEN, FROZEN, BOTH),
 
-    Guard("The machine is already running or booting",
-          startup.already_running, operations=STARTUP),
+    Guard("The machine is already running",
+          startup.already_running, operations=STARTUP, stops_repeat=False),
+    Guard("An earlier claim's boot is under way",
+          startup.earlier_startup, operations=STARTUP, stops_unsuspended_job=False, stops_repeat=False),
     Guard("The UPS has not returned to `Mains`, or no request wakes the machine",
           startup.not_woken, operations=STARTUP),
     Guard("The claim's attempt limit and deadline have not been checked",
-          startup.claim_not_admitted, operations=STARTUP, stops_unsuspended_job=False),
-    Guard("The machine runs under another Node name, or its power device is shared",
-          startup.machine_in_doubt, operations=STARTUP),
+          startup.claim_not_admitted, PAUSED, operations=STARTUP, stops_unsuspended_job=False),
+    Guard("The machine runs under another node name",
+          startup.renamed_node, operations=STARTUP),
+
+    Guard("The machine runs under another node name",
+          use.left_on(left_on.renamed_node), UNTOUCHED, UNTOUCHED),
+    Guard("The node is another slot's machine",
+          shutdown.wrong_machine, UNTOUCHED, UNTOUCHED),
+    Guard("The power device could switch another machine",
+          common.shared_device, UNTOUCHED, UNTOUCHED, BOTH),
+    Guard("The node is protected",
+          shutdown.protected_node, UNTOUCHED, UNTOUCHED),
+    Guard("The address of a standalone machine belongs to a node",
+          shutdown.address_of_node, UNTOUCHED, UNTOUCHED),
     Guard("A host in `spec.dependsOn` is not ready",
           startup.host_not_ready, operations=STARTUP, stops_unsuspended_job=False),
 
-    Guard("The node is protected, or it is not certain which machine or power device this is",
-          shutdown.protected_or_in_doubt, UNTOUCHED, UNTOUCHED),
-    Guard("The machine has an owner, and runs a [boot without a claim](boots.md). If it has a "
-          "claim, `off` or a kill switch powers it off instead",
-          shutdown.owners_boot, Result.RECLAIMED, Result.RECLAIMED),
-    Guard("The machine does not respond, and it is a host, is standalone, has an owner, was in use or has never "
-          "booted. This row also applies if no shutdown method is configured",
-          shutdown.unreachable, NO_COMMAND, NO_COMMAND),
-    Guard("A standalone machine has no activity check, or the startup settings have changed since the power test",
-          use.left_on, Result.WAITS_FOR_OFF, IGNORED),
+    Guard("The machine has no shutdown method",
+          use.left_on(left_on.no_shutdown_method), CANCELLED, CANCELLED),
+    Guard("The machine does not respond",
+          shutdown.silent, CANCELLED, IGNORED),
+    Guard("The machine does not respond, and the force [does not apply](boots.md#silent-machines)",
+          shutdown.silent_despite_force, IGNORED, CANCELLED),
+    Guard("The startup settings have changed since the power test, and the mode is not `off`",
+          use.left_on(left_on.untested_startup), CANCELLED, IGNORED),
+    Guard("A standalone machine has no check, and the mode is not `off`",
+          use.left_on(left_on.standalone_without_check), CANCELLED, IGNORED),
+    Guard("The slot is less than a minute old",
+          shutdown.never_used, WAITS, IGNORED),
+    Guard("The machine has an owner, and an [outside boot](boots.md#who-booted-it) has not been reclaimed yet",
+          shutdown.powered_on_by_owner, RECLAIMED, RECLAIMED),
     Guard("The pool is recovering from a power cut",
-          shutdown.recovering, WAITS, IGNORED),
-    Guard("A grace period is active: for a new slot, after a boot without a claim, or after `return`",
-          shutdown.waiting_time, WAITS, IGNORED),
-    Guard("A dependent is running, or [has just stopped responding](standalone-machines.md)",
-          use.dependent_running, WAITS, WAITS),
-    Guard("The check of a standalone machine or a host reports a guest, even one without a slot",
-          use.guest_running, WAITS, WAITS),
-    Guard("A host's check fails, or the host has no check",
-          use.guests_unknown, WAITS, WAITS),
-    Guard("The check reports any other use or fails, or a program inhibits the shutdown",
-          use.in_use, WAITS, IGNORED),
-    Guard("A pod mounts a share of the machine",
-          use.mounted, WAITS, Result.WAITS_FOR_SHED_NODES),
-    Guard("A pod cannot be evicted, or has data in an `emptyDir`",
-          None, Result.WAITS_FOR_DRAIN, Result.DELETES_POD),
-    Guard("Many machines of the pool stopped responding together. This row also applies after too many recent or "
-          "failed shutdowns, and if the machine restarted immediately after each of its last two shutdowns",
-          shutdown.too_many_failures, WAITS, IGNORED),
+          shutdown.recovering, CANCELLED, IGNORED),
+    Guard("The owner has returned the machine within the last ten minutes",
+          shutdown.return_grace, WAITS, IGNORED),
 
+    Guard("A dependent is running, or [may be](standalone-machines.md)",
+          use.dependent_running, CANCELLED, CANCELLED),
+    Guard("A host has no check",
+          use.left_on(left_on.host_without_check), CANCELLED, CANCELLED),
+    Guard("The machine has an owner and no check, and the mode is not `off`",
+          use.left_on(left_on.owner_without_check), LEFT_DRAINED, IGNORED),
+    Guard("The check of a standalone machine or a host reports a guest, even one without a slot",
+          use.guest_running, IN_SERVICE, IN_SERVICE),
+    Guard("A host's check fails",
+          use.guests_unknown, IN_SERVICE, IN_SERVICE),
+    Guard("The check reports any other use or fails, or a program inhibits the shutdown",
+          use.in_use, IN_SERVICE, IGNORED),
+    Guard("The machine has a check, and has booted within the idle timeout",
+          shutdown.boot_grace, IN_SERVICE, IGNORED),
+    Guard("A pod mounts a share of the machine",
+          use.mounted, IN_SERVICE, IGNORED),
+    Guard("In a power cut, a node that mounts a share of the machine is being shut down",
+          use.mounted_by_shed_node, IGNORED, IN_SERVICE),
+
+    Guard("Many machines of the pool stopped responding together",
+          shutdown.mass_failure, WAITS, IGNORED),
+    Guard("The machine has [restarted](boots.md#restarts) after each of its last shutdowns",
+          shutdown.keeps_restarting, IN_SERVICE, IGNORED),
+    Guard("The machine was shut down too often",
+          shutdown.flapping, WAITS, IGNORED),
+    Guard("Too many shutdown Jobs in a row have left the machine on",
+          shutdown.attempts_exhausted, WAITS, IGNORED),
     Guard("The last shutdown Job sent no command, and its retry backoff has not expired",
           shutdown.retry_backoff, WAITS, WAITS, stops_unsuspended_job=False),
+
     Guard("Another process holds the slot's lock",
-          common.locked, WAITS, WAITS, BOTH, stops_unsuspended_job=False),
+          common.locked, PAUSED, PAUSED, BOTH, stops_unsuspended_job=False),
     Guard("The boot limit of the machine's circuit is reached",
           startup.startup_throttled, operations=STARTUP, stops_unsuspended_job=False),
     Guard("Another Job has just used the power device",
-          common.device_cooling_down, WAITS, WAITS, BOTH, stops_unsuspended_job=False, is_internal=True),
+          common.device_cooling_down, PAUSED, PAUSED, BOTH, stops_unsuspended_job=False, is_internal=True),
     Guard("The activity check has no recent answer",
-          use.unchecked, WAITS, IGNORED, is_internal=True),
+          use.unchecked, FOR_ANSWER, IGNORED, is_internal=True),
+    Guard("The kubelet has sent no heartbeat in the last seconds",
+          shutdown.outdated_heartbeat, PAUSED, IGNORED, stops_unsuspended_job=False, is_internal=True),
 )
 # fmt: on
+
+_FIXED_EFFECTS: Final = {
+    UNTOUCHED: Effect.CANCEL,
+    CANCELLED: Effect.CANCEL,
+    FROZEN: Effect.PAUSE,
+    PAUSED: Effect.PAUSE,
+    WAITS: Effect.DELAY,
+}
+
+
+def _find_effect(result: Result, inputs: GuardInput) -> Effect:
+    """Return what a result does now. A node that waits in service accepts pods, unless no pod could keep it on."""
+    if result in _FIXED_EFFECTS:
+        return _FIXED_EFFECTS[result]
+    snapshot = inputs.snapshot
+    must_drain = must_pods_leave(snapshot, inputs.operator)
+    if result is IN_SERVICE and snapshot.is_running and not (must_drain and snapshot.node):
+        return Effect.CANCEL
+    if inputs.job is not None:
+        return Effect.DELAY  # The Job has to go first.
+    if result in {LEFT_DRAINED, RECLAIMED}:
+        return Effect.DRAIN_AND_LEAVE if result is LEFT_DRAINED else Effect.DRAIN_AND_RECLAIM
+    has_begun = result is FOR_ANSWER and can_reuse_sequence(snapshot)
+    return Effect.DRAIN_AND_WAIT if must_drain or has_begun else Effect.DELAY
 
 
 def first_blocker(inputs: GuardInput) -> Blocked | None:
     """Return the result of the first guard that blocks the next step of the operation, or None if it may proceed."""
-    return next((blocked for blocked in all_blockers(inputs) if not blocked.allows_drain), None)
+    return next((blocked for blocked in all_blockers(inputs) if blocked.effect is not Effect.DRAIN_AND_WAIT), None)
 
 
 def all_blockers(inputs: GuardInput, only: Callable[[Guard], bool] = lambda _: True) -> Iterator[Blocked]:
     """Yield the result of each guard that blocks the operation, out of those that `only` selects."""
     for guard in filter(only, GUARDS):
-        is_skipped = (
-            inputs.operation not in guard.operations
-            or (inputs.is_job_unsuspended and not guard.stops_unsuspended_job)
-            or (guard.forced is IGNORED and inputs.snapshot.is_forced_off)
-        )
-        if guard.check and not is_skipped and (blocked := guard.check(inputs)):
-            yield blocked
+        result = guard.result_for(inputs)
+        if result is not IGNORED and (delay := guard.check(inputs)):
+            yield delay.with_effect(_find_effect(result, inputs))
 
 
 def forbids_forced_drain(inputs: GuardInput) -> bool:
     """Return whether even a forced shutdown does not begin. A power cut then leaves the machine's claim alone."""
-    return any(all_blockers(inputs, lambda guard: guard.forced in {UNTOUCHED, Result.RECLAIMED}))
-
-
-def blocks_repeated_startup(inputs: GuardInput) -> bool:
-    """Return whether a guard forbids repeating a harmless startup. Such a startup cannot disturb a boot."""
-    skipped = (common.no_longer_requested, startup.already_running)
-    return any(all_blockers(inputs, lambda guard: guard.check not in skipped))
+    return any(all_blockers(inputs, lambda guard: guard.forced in {UNTOUCHED, FROZEN, RECLAIMED}))

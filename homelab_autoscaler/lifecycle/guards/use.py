@@ -4,17 +4,17 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.claim.transitions import STARTUP_FAILURES
 from homelab_autoscaler.lifecycle.drain.policy import shed_drain_timeout
-from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
+from homelab_autoscaler.lifecycle.guards.base import Delay, GuardInput
 from homelab_autoscaler.lifecycle.rules import activity
-from homelab_autoscaler.lifecycle.rules.attempts import can_reuse_sequence
 from homelab_autoscaler.lifecycle.rules.hosts import find_running_dependent
-from homelab_autoscaler.lifecycle.rules.standalone import HOST_WITHOUT_CHECK, LEFT_ON, NO_SHUTDOWN, why_left_on
+from homelab_autoscaler.lifecycle.rules.left_on import LEFT_ON
 from homelab_autoscaler.power.result import FAILED_ANSWERS, Activity
 from homelab_autoscaler.slot.depends_on import HostRecord
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from homelab_api.meta import Condition
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
@@ -22,13 +22,17 @@ if TYPE_CHECKING:
 _MOUNTED: Final = "Mounted"
 
 
-def left_on(inputs: GuardInput) -> Blocked | None:
-    """A standalone machine without a check may be in use, and one with an untested startup may never return."""
-    message = why_left_on(inputs.snapshot)
-    return None if message in {"", NO_SHUTDOWN, HOST_WITHOUT_CHECK} else Blocked(LEFT_ON, message, effect=Effect.CANCEL)
+def left_on(cause: Callable[[SlotSnapshot], str]) -> Callable[[GuardInput], Delay | None]:
+    """Return the guard for a function of `lifecycle/rules/left_on.py`."""
+
+    def check(inputs: GuardInput) -> Delay | None:
+        message = cause(inputs.snapshot)
+        return Delay(LEFT_ON, message) if message else None
+
+    return check
 
 
-def dependent_running(inputs: GuardInput) -> Blocked | None:
+def dependent_running(inputs: GuardInput) -> Delay | None:
     """A host stays on while a dependent is on, starting or stopping, even if that machine's slot was deleted."""
     host = inputs.snapshot
     if name := find_running_dependent(host):
@@ -41,10 +45,10 @@ def dependent_running(inputs: GuardInput) -> Blocked | None:
     else:
         return None
     message = f"machine {name} depends on this machine and may still be on. {fix}"
-    return Blocked("DependentRunning", message, inputs.retry_at, Effect.CANCEL)
+    return Delay("DependentRunning", message, inputs.retry_at)
 
 
-def guest_running(inputs: GuardInput) -> Blocked | None:
+def guest_running(inputs: GuardInput) -> Delay | None:
     """A guest keeps its machine on. A forced shutdown ignores a failed check, so the answer before that stands."""
     snapshot, record = inputs.snapshot, inputs.snapshot.activity
     if not (record.has_guest and activity.asks_for_guests(snapshot)):
@@ -56,22 +60,20 @@ def guest_running(inputs: GuardInput) -> Blocked | None:
     return _wait_for_check(inputs, activity.describe_answer(earlier)) if snapshot.is_forced_off else None
 
 
-def guests_unknown(inputs: GuardInput) -> Blocked | None:
+def guests_unknown(inputs: GuardInput) -> Delay | None:
     """Only a working activity check shows that a host has no guests."""
     snapshot = inputs.snapshot
-    if why_left_on(snapshot) == HOST_WITHOUT_CHECK:
-        return Blocked(LEFT_ON, HOST_WITHOUT_CHECK, effect=Effect.CANCEL)
     has_failed = snapshot.is_host and snapshot.activity.answer in FAILED_ANSWERS
     return _wait_for_check(inputs, activity.describe_answer(snapshot.activity)) if has_failed else None
 
 
-def in_use(inputs: GuardInput) -> Blocked | None:
+def in_use(inputs: GuardInput) -> Delay | None:
     """A machine that is in use, or whose activity check has failed, stays on."""
     wait = activity.find_shutdown_wait(inputs.snapshot)
     return _wait_for_check(inputs, wait) if wait and wait.reason != activity.CHECKING.reason else None
 
 
-def unchecked(inputs: GuardInput) -> Blocked | None:
+def unchecked(inputs: GuardInput) -> Delay | None:
     """The cordon and the creation of the Job each need a recent answer. The Job itself asks again."""
     snapshot, job = inputs.snapshot, inputs.job
     wait = activity.find_shutdown_wait(snapshot, timedelta.max if job else activity.MAX_ANSWER_AGE)
@@ -79,56 +81,42 @@ def unchecked(inputs: GuardInput) -> Blocked | None:
         wait = activity.CHECKING  # The shutdown is no longer forced, but its Job would ignore use.
     if wait is None or wait.reason != activity.CHECKING.reason:
         return None
-    allows_drain = job is None and (can_reuse_sequence(snapshot) or activity.must_pods_leave(snapshot, inputs.operator))
-    blocked = Blocked.from_condition(wait, inputs.retry_at)
-    return replace(blocked, allows_drain=allows_drain)
+    return _wait_for_check(inputs, wait)
 
 
-def _wait_for_check(inputs: GuardInput, wait: Condition) -> Blocked:
-    """Return a block during which the node accepts pods, unless no pod could keep the machine on."""
-    must_drain = activity.must_pods_leave(inputs.snapshot, inputs.operator)
-    effect = Effect.DELAY if must_drain or not inputs.snapshot.is_running else Effect.CANCEL
-    blocked = Blocked.from_condition(wait, inputs.retry_at, effect)
-    return replace(blocked, allows_drain=must_drain and inputs.job is None)
+def _wait_for_check(inputs: GuardInput, wait: Condition) -> Delay:
+    return Delay.from_condition(wait, inputs.retry_at)
 
 
-def mounted(inputs: GuardInput) -> Blocked | None:
+def mounted(inputs: GuardInput) -> Delay | None:
     """A machine stays on while a pod may have mounted its share."""
-    snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
-    is_node = snapshot.slot.spec.probe is None
-    has_boot_failed = claim is not None and claim.status.reason in STARTUP_FAILURES and not snapshot.is_running
-    if is_node and (snapshot.node is None or has_boot_failed):
+    if not _may_have_share(inputs.snapshot):
         return None
-    blocked = _wait_for_shed_nodes(inputs) if snapshot.is_forced_off else _wait_for_pods(inputs)
-    # Two nodes that mount each other's shares would otherwise wait for each other.
-    if blocked and is_node and activity.must_pods_leave(snapshot, inputs.operator):
-        return replace(blocked, effect=Effect.DELAY, allows_drain=inputs.job is None)
-    return blocked
-
-
-def _wait_for_pods(inputs: GuardInput) -> Blocked | None:
     slot, operator = inputs.snapshot.slot, inputs.operator
     # A node rarely has a share, so all pods are listed only for the last check before its power command.
     pods = operator.mounts.pods(slot, uncached=operator.uncached and bool(slot.spec.probe or inputs.job))
     force = f". To power it off anyway, which can lose data, run `homelab-autoscaler off {slot.name} --force`"
     if pods is None:
         message = "the operator cannot read the pods and volumes, so a share may be mounted. If this lasts, run"
-        return Blocked("MountsUnknown", f"{message} `homelab-autoscaler doctor`{force}", inputs.retry_at, Effect.CANCEL)
+        return Delay("MountsUnknown", f"{message} `homelab-autoscaler doctor`{force}", inputs.retry_at)
     if not pods:
         return None
-    return Blocked(
-        _MOUNTED, f"the machine stays on while pod {pods[0]} mounts its share{force}", inputs.retry_at, Effect.CANCEL
-    )
+    return Delay(_MOUNTED, f"the machine stays on while pod {pods[0]} mounts its share{force}", inputs.retry_at)
 
 
-def _wait_for_shed_nodes(inputs: GuardInput) -> Blocked | None:
-    if shed_drain_timeout(inputs.snapshot) is None:
+def _may_have_share(snapshot: SlotSnapshot) -> bool:
+    return snapshot.slot.spec.probe is not None or snapshot.node is not None
+
+
+def mounted_by_shed_node(inputs: GuardInput) -> Delay | None:
+    """In a power cut, a machine is powered off after the nodes that mount its share."""
+    if shed_drain_timeout(inputs.snapshot) is None or not _may_have_share(inputs.snapshot):
         return None
     for name in inputs.operator.mounts.nodes(inputs.snapshot.slot):
         node = inputs.operator.node_snapshot(name)
         if node is not None and node.may_be_running and _waits_in_power_cut(inputs.snapshot, node, inputs.settings):
             message = f"the machine is powered off after {node.slot.name}, which mounts its share"
-            return Blocked(_MOUNTED, message, inputs.after(inputs.settings.ups_poll))
+            return Delay(_MOUNTED, message, inputs.after(inputs.settings.ups_poll))
     return None
 
 

@@ -87,10 +87,11 @@ class JobClient:
         message = f"Job {namespace}/{name} already exists and belongs to another claim or slot"
         raise JobNameConflictError(f"{message}. Waiting until it is deleted")
 
-    def create_probe(self, body: JsonObject) -> None:
-        """Create a probe Job. If it already exists, an earlier request succeeded but its response was lost."""
+    def create_if_absent(self, body: JsonObject) -> Job | None:
+        """Create a probe, check or wake Job. Return None if it exists, for example after a lost response."""
         with suppress(AlreadyExistsError):
-            self._client.create_json(Job, body, body["metadata"]["namespace"])
+            return self._client.create_json(Job, body, body["metadata"]["namespace"])
+        return None
 
     def dry_run_create(self, body: JsonObject, requester_uid: str) -> None:
         """Check with a server-side dry run that the API server would accept the Job.

@@ -41,7 +41,7 @@ from homelab_autoscaler.power.request import (
     PowerRequest,
 )
 from homelab_autoscaler.slot import annotation_values
-from homelab_autoscaler.slot.power_off_command import PowerOffCommand
+from homelab_autoscaler.slot.boot import Boot
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Sequence
@@ -104,7 +104,7 @@ def build_power_command(slot: Node, action: PowerAction, image: str, *, keep_rel
     timeout = spec.power.timeout_for(action_spec)
     pod = _driver_pod(image, COMMAND, timeout, action_spec)
     steps = [_with_last_address(step, slot) for step in driver_steps(spec.power, action)]
-    last = PowerOffCommand.read(slot)
+    last = Boot.read(slot).command
     if action is PowerAction.ON and uses_wake_on_lan(slot) and last.is_stopping and not last.last_heartbeat:
         # A probe can mistake a network outage for a boot. Only a resume needs one, because it keeps the boot ID.
         probing: JsonObject = {} if spec.power.sleep else {"lastAddress": ""}
@@ -139,10 +139,16 @@ def _with_last_address(step: DriverStep, slot: Node) -> DriverStep:
 
 def build_power_probe_command(slot: Node, image: str) -> PowerCommand | None:
     """Return a command that queries the machine's power state, or None if no driver of the slot can."""
-    steps = _probe_steps(slot)
-    if slot.spec.power is None or not any(reports_state(step.driver, step.settings) for step in steps):
+    step = state_reporting_step(slot)
+    if slot.spec.power is None or step is None:
         return None
-    return _probe_command(slot, steps[-1:], slot.spec.power.shutdown or slot.spec.power.startup, image)
+    return _probe_command(slot, [step], slot.spec.power.shutdown or slot.spec.power.startup, image)
+
+
+def state_reporting_step(slot: Node) -> DriverStep | None:
+    """Return the step that reports the machine's power state best, or None if no driver of the slot can."""
+    steps = _probe_steps(slot)
+    return steps[-1] if steps and reports_state(steps[-1].driver, steps[-1].settings) else None
 
 
 def build_access_check_command(slot: Node, image: str) -> PowerCommand | None:

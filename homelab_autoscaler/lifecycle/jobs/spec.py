@@ -90,7 +90,7 @@ def build_job(  # noqa: PLR0917 - the caller supplies each part of the Job's ide
     options: JobOptions,
     pool_nodes: Sequence[str] = (),
 ) -> JsonObject:
-    """Return the manifest of a lifecycle Job. A startup, shutdown or reclaim Job is suspended.
+    """Return the manifest of a lifecycle Job. A startup, wake, shutdown or reclaim Job is suspended.
 
     Args:
         name: The Job's deterministic name.
@@ -125,7 +125,7 @@ def build_job(  # noqa: PLR0917 - the caller supplies each part of the Job's ide
             "ownerReferences": [reference.to_json() for reference in owners],
         },
         "spec": {
-            "suspend": job_type in LIFECYCLE_JOB_TYPES,
+            "suspend": job_type in {*LIFECYCLE_JOB_TYPES, names.JOB_TYPE_WAKE},
             "backoffLimit": 0,
             "activeDeadlineSeconds": pod.timeout_seconds + (CHECK_CONTAINER_SECONDS if command.check else 0),
             "ttlSecondsAfterFinished": pod.job_ttl,

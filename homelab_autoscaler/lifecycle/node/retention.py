@@ -21,7 +21,7 @@ from homelab_autoscaler.phase.usable import drain_taint_time
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.client.objects import get_or_none
 from homelab_autoscaler.runtime.errors import UnreadableError
-from homelab_autoscaler.slot.power_off_command import Outcome
+from homelab_autoscaler.slot.boot.record import Outcome
 from homelab_autoscaler.slot.remembered_node import LocalStorage, RememberedNode, StorageReason, is_restricted_label
 from homelab_autoscaler.slot.selectors import NODE_NAME, equal_labels, matches, node_terms
 
@@ -162,7 +162,9 @@ def _may_be_suspended(snapshot: SlotSnapshot) -> bool:
     """Return whether a person may have suspended the machine, because it did not go down at its first command."""
     command, down_at = snapshot.command, snapshot.observation.since
     is_late = command.at and down_at and (down_at - command.at).total_seconds() > snapshot.power_off_wait
-    return bool(snapshot.boot.is_owners or command.outcome is Outcome.ALREADY_OFF or is_late or command.is_repeated)
+    return bool(
+        snapshot.boot.is_reclaim_due or command.outcome is Outcome.ALREADY_OFF or is_late or command.is_repeated
+    )
 
 
 def stored_finding(snapshot: SlotSnapshot) -> LocalStorage | None:

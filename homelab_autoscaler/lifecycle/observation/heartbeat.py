@@ -5,7 +5,7 @@ the node lifecycle controller set Ready=Unknown, or if the kubelet's Lease was u
 least `heartbeat_timeout` apart (40 seconds by default). A Lease that is renewed after Ready=Unknown means that
 the kubelet is alive and only its status updates fail.
 
-Only resourceVersions and the operator's own clock are used, so a wrong clock on a machine does no harm. See
+That uses only resourceVersions and the operator's own clock, so a wrong clock on a machine does no harm. See
 docs/design/crash-safety.md.
 """
 
@@ -70,6 +70,7 @@ class HeartbeatTracker:
         self._heartbeat_timeout = heartbeat_timeout
         self._history: dict[str, _LeaseHistory] = {}
         self._renewals: dict[str, tuple[datetime, float]] = {}  # The renewal time, and when it was read.
+        self._old_renewals: dict[str, tuple[datetime, float]] = {}  # The same, for `is_current`.
         self._lock = threading.Lock()
 
     def read(self, node: CoreNode | None, *, verify_lease: bool = False) -> Heartbeat:
@@ -137,6 +138,20 @@ class HeartbeatTracker:
             lease = get_or_none(self._client, Lease, name, names.NODE_LEASE_NAMESPACE)
             return lease.spec.renew_time if lease else None
         return None
+
+    def is_current(self, name: str) -> bool:
+        """Read a Node's Lease and return whether it was renewed in the last seconds. Call every `poll_seconds`.
+
+        If the machine's clock is wrong, only a change between two reads shows that. Without a Lease, the result is True.
+        """
+        renewed_at, now = self.last_renewal(name), self._clock.monotonic()
+        max_age = _PAUSE_FRACTION * self._heartbeat_timeout
+        if renewed_at is None or abs((self._clock.now() - renewed_at).total_seconds()) <= max_age:
+            return True
+        with self._lock:
+            previous, read_at = self._old_renewals.get(name, (renewed_at, now))
+            self._old_renewals[name] = (renewed_at, now)
+        return renewed_at != previous and now - read_at <= max_age
 
     def renewed_after_pause(self, name: str, ready_since: datetime | None) -> bool:
         """Read a Node's Lease and return whether its kubelet has resumed after a pause. Call every `poll_seconds`.

@@ -23,9 +23,10 @@ from homelab_autoscaler.formats.version import awaits_conversion
 from homelab_autoscaler.lifecycle.observation.identity import IdentityCheck, foreign_namespace
 from homelab_autoscaler.phase import superseded_claims
 from homelab_autoscaler.phase.observation import Heartbeat, Liveness, Observation, observe, observe_probe
-from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.slot.activity_record import ActivityRecord
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot import Boot
+from homelab_autoscaler.slot.boot.force import force_end
+from homelab_autoscaler.slot.boot.record import PowerOffCommand
 from homelab_autoscaler.slot.depends_on import HostRecord
 from homelab_autoscaler.slot.device_conflicts import creation_order
 from homelab_autoscaler.slot.freeze import (
@@ -38,7 +39,6 @@ from homelab_autoscaler.slot.freeze import (
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.leftovers import describe_leftover
 from homelab_autoscaler.slot.power_cut import PowerCut, find_power_cut, unclaimed_since_resume
-from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 from homelab_autoscaler.slot.power_test import find_active_test
 from homelab_autoscaler.slot.reclaim_request import (
     is_reclaimable,
@@ -185,8 +185,7 @@ class SlotObjects:
         slot, last, jump = self.slot, self.slot.status.last_claim, self.clock_jump
         times = [entry.last_transition_time for claim in self.claims for entry in claim.status.conditions]
         times += [claim.status.started_at for claim in self.claims]
-        times += [last.finished_at if last else None, Boot.read(slot).since]
-        times += [PowerOffCommand.read(slot).at, self.activity.answered_at]
+        times += [last.finished_at if last else None, self.boot.since, self.command.at, self.activity.answered_at]
         latest = max(filter(None, times), default=self.now)
         if is_far_ahead(latest, self.now):
             message = (
@@ -214,8 +213,8 @@ class SlotObjects:
 
     @property
     def is_forced(self) -> bool:
-        """Whether a user has run `off --force` for the current boot."""
-        return self.keep_off is not None and self.keep_off.forced_at is not None
+        """Whether a user has run `off --force`, and that has not ended."""
+        return force_end(self.keep_off, self.boot, self.now) is not None
 
     @property
     def is_tested_off(self) -> bool:
@@ -244,6 +243,11 @@ class SlotObjects:
     def is_shed(self) -> bool:
         """Whether the pool was shed and has not resumed, so that no claim can be created."""
         return self.power_cut is not None and self.power_cut.forbids_claims
+
+    @property
+    def is_shedding(self) -> bool:
+        """Whether the pool's machines are being powered off because of a power cut."""
+        return self.power_cut is not None and self.power_cut.state is UpsState.SHEDDING
 
     @cached_property
     def unclaimed_since_resume(self) -> datetime | None:
@@ -317,7 +321,17 @@ class SlotObjects:
         """
         return self.node is not None and not self.heartbeat_lost
 
-    # The latest shutdown
+    # The latest boot and shutdown
+
+    @cached_property
+    def boot(self) -> Boot:
+        """The stored record of the machine's latest boot."""
+        return Boot.read(self.slot)
+
+    @property
+    def command(self) -> PowerOffCommand:
+        """The last power-off command for that boot."""
+        return self.boot.command
 
     @cached_property
     def shutdown_progress(self) -> ShutdownProgress:
@@ -345,19 +359,7 @@ class SlotObjects:
     @cached_property
     def is_forced_off(self) -> bool:
         """Whether a shutdown is forced, by `--force`, the kill switch or a power cut."""
-        is_shedding = self.power_cut is not None and self.power_cut.state is UpsState.SHEDDING
-        return is_shedding or self.is_forced or self.has_kill_switch_on
-
-    @property
-    def is_unreachable_after_use(self) -> bool:
-        """Whether the machine was in use until it stopped responding. It then gets no power-off."""
-        record = self.activity
-        if not record.recently_used or not self.heartbeat_lost:
-            return False
-        if record.answer is None:
-            return self.is_forced_off  # Any other shutdown asks the machine first.
-        # A machine that still answers its check has only lost its kubelet.
-        return record.answer is Activity.UNREACHABLE or not record.heartbeat_lost
+        return self.is_shedding or self.is_forced or self.has_kill_switch_on
 
     # Reclaim and return
 
@@ -365,6 +367,11 @@ class SlotObjects:
     def is_reclaimable(self) -> bool:
         """Whether a person uses this machine and is allowed to reclaim it."""
         return is_reclaimable(self.slot, self.schedules)
+
+    @property
+    def has_owner(self) -> bool:
+        """Whether the machine is reclaimable, or was when it was powered on manually or went silent."""
+        return self.is_reclaimable or (self.boot.has_owner and (self.boot.is_outside or not self.is_running))
 
     @cached_property
     def reclaim_request(self) -> ReclaimRequest | None:

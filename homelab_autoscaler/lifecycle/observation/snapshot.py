@@ -5,7 +5,7 @@ directly from the API server.
 
 Terms that are used below:
 
-- A pending shutdown means that the operator may have powered the machine on and has no evidence that it is off again.
+- A pending shutdown means that a machine without a heartbeat still counts as on. See `has_pending_shutdown`.
 - In a reclaim, the person who owns a machine takes it out of the cluster. A return ends the reclaim.
 - A claim "wants the machine" while it is active and not being deleted.
 """
@@ -13,23 +13,24 @@ Terms that are used below:
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from functools import cached_property
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from homelab_api import names
-from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, PowerState, WakeOnDemand
+from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.claim.take_back import TakeBack
+from homelab_autoscaler.claim.transitions import STARTUP_FAILURES
 from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start
-from homelab_autoscaler.lifecycle.observation.boot import Records, current_records
+from homelab_autoscaler.lifecycle.observation.forced_silence import forced_shutdown_at
 from homelab_autoscaler.lifecycle.observation.slot_objects import SlotObjects
 from homelab_autoscaler.phase import ClaimInput, Input, Operation, has_duplicate_claims
 from homelab_autoscaler.phase.observation import Heartbeat
-from homelab_autoscaler.slot.boot_record import Boot, has_orphaned_shutdown, needs_shutdown
+from homelab_autoscaler.slot.boot.evidence import Evidence, find_evidence
+from homelab_autoscaler.slot.boot.record import State
 from homelab_autoscaler.slot.depends_on import paths_to_hosts
 from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.lock import LockKind, read_lock
-from homelab_autoscaler.slot.power_off_command import Failure, PowerOffCommand
 from homelab_autoscaler.slot.power_test import is_under_test, needs_retest
 
 if TYPE_CHECKING:
@@ -37,6 +38,8 @@ if TYPE_CHECKING:
 
     from homelab_api.core import Job
     from homelab_api.v2alpha1 import Node
+
+_BOOT_FAILURES: Final = STARTUP_FAILURES | {Reason.MACHINE_GONE}
 
 
 @dataclass(frozen=True)
@@ -54,24 +57,15 @@ class SlotSnapshot(SlotObjects):
     # The boot and its power-off command
 
     @cached_property
-    def records(self) -> Records:
-        """The slot's records, including what the observation shows and the slot does not store yet."""
-        return current_records(self)
-
-    @property
-    def boot(self) -> Boot:
-        """The machine's latest boot."""
-        return self.records.boot
-
-    @property
-    def command(self) -> PowerOffCommand:
-        """The last power-off command for that boot."""
-        return self.records.command
+    def has_unrecorded_boot(self) -> bool:
+        """Whether the machine shows a new boot that its record does not have yet."""
+        is_own = self.is_running and not self.is_foreign_node
+        return is_own and find_evidence(self.slot, self.node, self.boot) is not Evidence.SAME_BOOT
 
     @cached_property
     def take_back(self) -> TakeBack:
         """The state of the machine's shutdown."""
-        return TakeBack(self.slot, self.claims, self.command)
+        return TakeBack(self.slot, self.claims)
 
     @property
     def is_kept_from_pods(self) -> bool:
@@ -82,37 +76,14 @@ class SlotSnapshot(SlotObjects):
     @cached_property
     def awaits_retest(self) -> bool:
         """Whether changed startup settings keep the machine on. A user's instruction and an owner's boot come first."""
-        return needs_retest(self.slot) and not (self.is_kept_from_pods or self.boot.is_owners)
-
-    @property
-    def has_owner(self) -> bool:
-        """Whether the machine is reclaimable, or was when it was powered on or lost its kubelet."""
-        return self.is_reclaimable or self.boot.is_owners or (self.boot.has_owner and self.power is PowerState.OFF)
-
-    @property
-    def must_respond_for_shutdown(self) -> bool:
-        """Whether the machine gets no power-off while it is down, because it may then be in use."""
-        return self.has_owner or self.is_host or self.slot.spec.probe is not None
+        return needs_retest(self.slot) and not (self.is_kept_from_pods or self.boot.is_reclaim_due)
 
     def must_postpone_release(self, claim: NodeClaim) -> bool:
         """Return whether a freeze forbids the claim's shutdown, or the claim cannot be parsed and must stay."""
-        # An owner's machine without a kubelet gets no shutdown. A postponed release could hit its next power-on.
-        leads_to_shutdown = claim.committed and not (self.has_owner and claim.status.ready_at and self.heartbeat_lost)
+        # A silent machine gets no shutdown. A postponed release could hit its next power-on.
+        leads_to_shutdown = claim.committed and not (claim.status.ready_at and self.heartbeat_lost)
         is_frozen = self.freeze is not None and leads_to_shutdown
         return claim.wants_machine and (is_frozen or bool(claim.spec.unsupported_reason))
-
-    @property
-    def kept_on_until(self) -> datetime | None:
-        """Until when a machine without an owner stays on after a boot without a claim, or None."""
-        boot, group, spec, off = self.boot, self.group, self.slot.spec, self.keep_off
-        if not boot.manual or boot.has_owner or boot.since is None or group is None:
-            return None
-        if off and off.set_at and off.set_at >= boot.since:
-            return None
-        duration = (group.spec.manual_power_on and group.spec.manual_power_on.keep_for) or timedelta()
-        if spec.activity_check or spec.probe:  # A person needs time to begin to use the machine.
-            duration = max(duration, (group.spec.wake_on_demand or WakeOnDemand()).idle_timeout)
-        return boot.since + duration if self.now < boot.since + duration else None
 
     # Hosts and dependents
 
@@ -142,6 +113,12 @@ class SlotSnapshot(SlotObjects):
         hosts = ((name, self.related(name)) for name in self.slot.spec.depends_on)
         return next((name for name, host in hosts if host is None or not host.accepts_dependents), "")
 
+    @cached_property
+    def silent_host(self) -> str:
+        """The first name in `spec.dependsOn` whose machine does not respond, or ""."""
+        hosts = filter(None, map(self.related, self.slot.spec.depends_on))
+        return next((host.slot.name for host in hosts if not host.is_running), "")
+
     @property
     def accepts_dependents(self) -> bool:
         """Whether the machine is usable, and has a ready claim that is not about to end."""
@@ -156,7 +133,7 @@ class SlotSnapshot(SlotObjects):
     def never_used(self) -> bool:
         """Whether the slot has no record of ever being claimed."""
         status = self.slot.status
-        return not (status.last_claim or status.activations_total or self.claims or self.has_orphaned_shutdown)
+        return not (status.last_claim or status.activations_total or self.claims)
 
     @cached_property
     def is_kubelet_stopped(self) -> bool:
@@ -179,59 +156,38 @@ class SlotSnapshot(SlotObjects):
 
     @cached_property
     def has_pending_shutdown(self) -> bool:
-        """Whether the owning claim or the slot still requires a shutdown of the machine."""
-        claim = self.owning_claim
-        return self.has_orphaned_shutdown or (claim is not None and self.claim_needs_shutdown(claim))
+        """Whether the machine counts as on although it may have no heartbeat.
+
+        That holds during a shutdown, while a boot is awaited, if its activity check answers, and for a forced shutdown.
+        """
+        if self.shutdown_progress.in_progress or self.boot.state is State.NO_KUBELET or self.awaits_boot:
+            return True
+        return self.is_silent_shutdown_due
 
     @property
-    def has_orphaned_shutdown(self) -> bool:
-        """Whether only the slot records a pending shutdown, because its claim is gone or has lost its finalizer."""
-        return has_orphaned_shutdown(self.boot, self.claims)
+    def awaits_boot(self) -> bool:
+        """Whether the machine is expected to respond to a startup soon."""
+        startup = self.boot.awaited_startup(self.now)
+        return startup is not None and not self.has_boot_failed(startup.claim_uid)
+
+    def has_boot_failed(self, claim_uid: str) -> bool:
+        """Return whether this claim has failed because its machine did not come up."""
+        return any(claim.uid == claim_uid and claim.status.reason in _BOOT_FAILURES for claim in self.claims)
+
+    @property
+    def is_silent_shutdown_due(self) -> bool:
+        """Whether the machine does not respond, and gets a forced shutdown all the same."""
+        due_at = forced_shutdown_at(self) if self.is_forced_off else None
+        return due_at is not None and due_at <= self.now
 
     @property
     def has_outlived_claim(self) -> bool:
-        """Whether the machine stays on for a boot that followed the released claim's shutdown."""
-        return not self.has_pending_shutdown and (self.boot.is_owners or self.kept_on_until is not None)
-
-    def claim_needs_shutdown(self, claim: NodeClaim) -> bool:
-        """Return whether the claim has a pending shutdown.
-
-        A machine that was ready and then lost its heartbeat counts as off while it is requested. However, it may only
-        be hung or cut off from the network. So when the last request ends, the operator tries one shutdown, which is
-        harmless for a machine that is already off. A machine that was in use gets none.
-        """
-        skips_attempt = self.is_unreachable_after_use and not self.shutdown_progress.in_progress
-        may_be_booting = self.now < (self.boot.startup_until or self.now)
-        is_settled = not may_be_booting and (skips_attempt or self._shutdown_was_attempted(claim))
-        stopped_counts_as_off = self.heartbeat is Heartbeat.STOPPED and (claim.wants_machine or is_settled)
-        appears_off = self.power is PowerState.OFF and (stopped_counts_as_off or self.is_requested_without_wake(claim))
-        return needs_shutdown(claim, self.boot, appears_off=appears_off)
-
-    def is_requested_without_wake(self, claim: NodeClaim) -> bool:
-        """Return whether the claim has ended, but an adoption or the wait for a power test still requests the machine.
-
-        These requests do not power it on, so the next claim waits until it is up. Until then, the old claim keeps its
-        finalizer and its pending shutdown, because a power cut or a user can still require that shutdown.
-        """
-        is_requested = self.stored_requests.adopted or self.stored_requests.untested
-        is_overruled = claim.deleting or claim.status.shutdown_job_name or self.is_kept_from_pods
-        return is_requested and not claim.active and not is_overruled
-
-    def _shutdown_was_attempted(self, claim: NodeClaim) -> bool:
-        """Return whether a shutdown Job for the claim has tried to reach the machine, and has ended."""
-        has_ended = self.shutdown_progress.claim_uid == claim.uid and self.shutdown_progress.ended_at is not None
-        return has_ended and (self.command.refused_at is None or self.command.failure is Failure.UNREACHABLE)
-
-    def never_booted_and_unreachable(self, claim: NodeClaim) -> bool:
-        """Return whether no boot has followed the last startup, and the claim's shutdown Job got no response.
-
-        Another shutdown attempt would fail in the same way.
-        """
-        record = self.shutdown_progress
-        has_ended = record.claim_uid == claim.uid and record.ended_at is not None
-        if not has_ended or self.command.failure is not Failure.UNREACHABLE or self.boot.startup_at is None:
+        """Whether a new boot has followed the shutdown of the owning claim."""
+        claim, progress, since = self.owning_claim, self.shutdown_progress, self.boot.since
+        if claim is None or progress.claim_uid != claim.uid or progress.ended_at is None or since is None:
             return False
-        return self.power is PowerState.OFF and self.heartbeat in {Heartbeat.STOPPED, Heartbeat.NOT_FOUND}
+        deleted_at = claim.metadata.deletion_timestamp
+        return self.boot.is_outside and not self.command.ended_at and deleted_at is not None and since >= deleted_at
 
     # Past shutdowns
 
@@ -241,20 +197,12 @@ class SlotSnapshot(SlotObjects):
         at = job_ended_at(job) if job and job.finished else self.command.ended_at
         return at and min(at, self.now)
 
-    @property
-    def shutdown_succeeded_since_boot(self) -> bool:
-        """Whether a shutdown Job has succeeded, and neither a boot nor a claim's startup has followed.
-
-        This is independent of "confirmed off" (`Input.off_confirmed`), which is based on the kubelet's heartbeat.
-        """
-        return self.command.succeeded and not self.boot.claim_uid
-
     def has_booted_during(self, job: Job) -> bool:
-        """Return whether this is a shutdown Job, and a boot without a claim has begun since the Job did.
+        """Return whether this is a shutdown Job, and an outside boot has begun since the Job did.
 
         The operator's own boot may be older than the Job, because its kubelet can register late.
         """
-        booted_at = self.boot.since if self.boot.manual and job_type(job) == names.JOB_TYPE_SHUTDOWN else None
+        booted_at = self.boot.since if self.boot.is_outside and job_type(job) == names.JOB_TYPE_SHUTDOWN else None
         return booted_at is not None and booted_at > job_timeout_start(job, self.now)
 
     def settle_until(self) -> datetime | None:
@@ -300,7 +248,7 @@ class SlotSnapshot(SlotObjects):
         counted_on_slot = record.last_attempt_job_name == record.job_name
         counted_on_claim = any(claim.status.shutdown_job_name == record.job_name for claim in self.claims)
         claim_is_gone = bool(record.claim_uid) and all(claim.uid != record.claim_uid for claim in self.claims)
-        may_have_existed = claim_is_gone and not self.boot.is_owners  # No Job follows a drain for an owner.
+        may_have_existed = claim_is_gone and not self.boot.is_reclaim_due  # No Job follows a drain for an owner.
         return record.job_name if counted_on_slot or counted_on_claim or may_have_existed else ""
 
     @cached_property
@@ -379,7 +327,7 @@ class SlotSnapshot(SlotObjects):
         # Without an owning claim, Ready=False alone must not trigger a shutdown, so only the Lease counts. The machine
         # may be booting, or may have lost power after it reported Ready=False.
         # An owner's machine gets no shutdown, and must be cordoned before it becomes Ready.
-        trusts_not_ready = claim is not None or self.boot.is_owners
+        trusts_not_ready = claim is not None or self.boot.is_reclaim_due
         kubelet_alive = self.heartbeat is Heartbeat.ALIVE or (trusts_not_ready and self.is_running)
         return Input(
             reclaimed=self.is_reclaimed,

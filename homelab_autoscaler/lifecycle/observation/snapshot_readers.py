@@ -14,12 +14,12 @@ from homelab_api.v2alpha1.probe import Probe, ProbeStatus
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.take_back import find_responsible_claim
 from homelab_autoscaler.lifecycle.jobs.client import list_slot_jobs, recorded_job_names
-from homelab_autoscaler.lifecycle.observation.outdated import node_for_claim
 from homelab_autoscaler.lifecycle.observation.slot_objects import recorded_node_name
 from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.runtime import KindNotServedError, get_or_none, last_jump
+from homelab_autoscaler.slot.boot.evidence import node_for_claim
 from homelab_autoscaler.slot.depends_on import INDEX_HOST, find_dependents
 from homelab_autoscaler.slot.job_identity import job_slot_name
 

@@ -11,8 +11,10 @@ from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.drain.policy import current_drain_start
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
 from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon, undrain_patch
+from homelab_autoscaler.lifecycle.step import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.runtime import patch_metadata
-from homelab_autoscaler.slot.boot_record import cancel_startup
+from homelab_autoscaler.slot.boot.events import StartupNotSent
+from homelab_autoscaler.slot.boot.transitions import changes_for
 from homelab_autoscaler.slot.job_identity import identify_job, is_requested_by
 from homelab_autoscaler.slot.lock import LockKind
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
@@ -80,38 +82,39 @@ def remove_own_cordon(deps: Dependencies, snapshot: SlotSnapshot) -> None:
         deps.recorder.event(snapshot.slot, "Warning", events.UNCORDON_DENIED, message)
 
 
-def abort_without_group(deps: Dependencies, cached: SlotSnapshot) -> bool:
-    """Abort the shutdown of a slot whose Group is gone, unless its Job may have run. Return whether it was aborted."""
+def abort_without_group(deps: Dependencies, cached: SlotSnapshot) -> StepResult:
+    """Abort the shutdown of a slot whose Group is gone, unless its Job may have run."""
     snapshot = deps.uncached_snapshots.read(*cached.key) if cached.shutdown_progress.in_progress else None
     if snapshot is None or snapshot.group is not None or not snapshot.shutdown_progress.in_progress:
-        return False
+        return CONTINUE
     if snapshot.unrecorded_shutdown_job or snapshot.missing_shutdown_job or deps.locks.conflict(snapshot.slot):
-        return False
+        return CONTINUE
     if not all(deps.jobs.cancel(job) for job in snapshot.unfinished_jobs(names.JOB_TYPE_SHUTDOWN)):
-        return False
+        return CONTINUE
     abort(deps, snapshot, "the slot has no Group")
-    return True
+    return stop_and_requeue(deps, snapshot)
 
 
-def end_grace_period_without_group(deps: Dependencies, snapshot: SlotSnapshot) -> None:
+def end_grace_period_without_group(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
     """Uncordon the Node if its Group disappears during a schedule's grace period. No shutdown will follow."""
     is_own_node = any(claim.committed for claim in snapshot.claims)  # Another slot may name the same Node.
     if is_own_node and has_grace_cordon(snapshot.node) and not snapshot.shutdown_progress.in_progress:
         remove_own_cordon(deps, snapshot)
+    return CONTINUE
 
 
-def pause_drain(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
-    """Pause a drain in progress during a freeze. Return whether the slot was patched.
+def pause_drain(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Pause a drain in progress during a freeze.
 
     The pause is recorded now, so that the drain timeout restarts afterwards even if the operator has crashed.
     """
     if snapshot.freeze is None or not snapshot.shutdown_progress.in_progress or current_drain_start(snapshot) is None:
-        return False
+        return CONTINUE
     if snapshot.unrecorded_shutdown_job is not None or snapshot.missing_shutdown_job:
-        return False  # The drain is over.
+        return CONTINUE  # The drain is over.
     annotations = snapshot.shutdown_progress.with_drain_paused().changes_to(snapshot.slot)
     patch_metadata(deps.client, snapshot.slot, {"annotations": annotations})
-    return True
+    return stop_and_requeue(deps, snapshot)
 
 
 def unlock_as_aborted(deps: Dependencies, snapshot: SlotSnapshot, job_name: str = "") -> None:
@@ -126,8 +129,8 @@ def unlock_as_aborted(deps: Dependencies, snapshot: SlotSnapshot, job_name: str 
     deps.locks.release_and_annotate(slot, record.aborted().changes_to(slot) if record.in_progress else {})
 
 
-def cancel_pending_shutdown(deps: Dependencies, snapshot: SlotSnapshot, startup: Job) -> None:
-    """Undo the lock and the pending shutdown of a startup Job that certainly never ran."""
+def forget_startup(deps: Dependencies, snapshot: SlotSnapshot, startup: Job) -> None:
+    """Undo the lock and the record of a startup Job that certainly never ran."""
     job_id = identify_job(startup)
-    if job_id and (annotations := cancel_startup(snapshot.slot, job_id.requester_uid)):
+    if job_id and (annotations := changes_for(snapshot.slot, StartupNotSent(snapshot.now, job_id.requester_uid))):
         deps.locks.release_and_annotate(snapshot.slot, annotations)

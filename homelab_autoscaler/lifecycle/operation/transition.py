@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
-    from homelab_autoscaler.slot.power_off_command import Failure
+    from homelab_autoscaler.slot.boot.record import Failure
 
 
 class EndEvent(StrEnum):

@@ -1,6 +1,6 @@
-"""The uncached check that runs before a Job is unsuspended and sends its power command.
+"""Every power command passes through this module: it unsuspends the Jobs that send them, after an uncached check.
 
-A Job is unsuspended only if a read from the API server, made after the Job was created, shows all of this:
+A wake Job only has to pass its guards. Any other Job is unsuspended only if a read from the API server, made after the Job was created, shows all of this:
 
 - Every guard of the operation passes.
 - This process holds the slot's lock.
@@ -20,14 +20,15 @@ import structlog
 
 from homelab_api import names
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
+from homelab_autoscaler.lifecycle.guards.base import Blocked, Delay, Effect, GuardInput
+from homelab_autoscaler.lifecycle.guards.repeat import is_down, may_repeat_startup
 from homelab_autoscaler.lifecycle.guards.table import first_blocker
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError, template_annotations
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
 from homelab_autoscaler.lifecycle.operation.transition import RequeueError, TransitionContext
 from homelab_autoscaler.lifecycle.operation.watch import stop_job_if_obsolete
 from homelab_autoscaler.lifecycle.rules import activity, conditions
-from homelab_autoscaler.lifecycle.rules.missing_kubelet import must_keep_relay_on
+from homelab_autoscaler.lifecycle.rules.silence import must_keep_relay_on
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.runtime import ConflictError
@@ -36,6 +37,8 @@ from homelab_autoscaler.slot.lock import LockKind
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from homelab_api.core import Job
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 log = structlog.get_logger(__name__)
@@ -60,7 +63,7 @@ def stop_orphaned_pods(ctx: TransitionContext) -> None:
 def check_guards(ctx: TransitionContext, operation: Operation, uncached: SlotSnapshot | None) -> Blocked | None:
     """Evaluate the operation's guards on an uncached snapshot, which is None if the slot was deleted."""
     if uncached is None:
-        return Blocked.without_condition("SlotDeleted", "the slot was deleted", Effect.CANCEL)
+        return Delay.without_condition("SlotDeleted", "the slot was deleted").with_effect(Effect.CANCEL)
     state = ctx.deps.operator.with_uncached_reads()
     return first_blocker(GuardInput(operation, uncached, ctx.deps.settings, state, ctx.claim_uid, ctx.job))
 
@@ -101,11 +104,10 @@ def _unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | None:
     if blocked := _check_preconditions(ctx, operation, uncached):
         return blocked
     requester_uid = ctx.claim_uid or uncached.slot.uid  # A shutdown can run without a claim.
-    if job is None or not deps.jobs.unsuspend(job, deps.locks.unsuspend_token(requester_uid)):
-        return Blocked.without_condition(
-            "JobChanged", "the Job changed while the operator was starting it", Effect.PAUSE
+    if job is None or not _send_command(deps, uncached, job, requester_uid):
+        return Delay.without_condition("JobChanged", "the Job changed while the operator was starting it").with_effect(
+            Effect.PAUSE
         )
-    log.info("unsuspended power Job", slot=ctx.slot.name, job=job.name, operation=operation, claim=ctx.claim_uid)
     ctx.job = job.model_copy(update={"spec": job.spec.model_copy(update={"suspend": False})})
     if (uncached := deps.uncached_snapshots.read(*ctx.snapshot.key)) is not None:
         with suppress(ConflictError):  # The Node has changed again, which triggers another reconcile.
@@ -113,6 +115,24 @@ def _unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | None:
     else:
         deps.job_stopper.stop(ctx.snapshot, ctx.job)  # The slot has just been deleted.
     return None
+
+
+def unsuspend_wake_job(deps: Dependencies, cached: SlotSnapshot, job: Job) -> bool:
+    """Let a wake Job repeat the startup if an uncached read still calls for that. Return whether it does."""
+    uncached = deps.uncached_snapshots.read(*cached.key)
+    if uncached is None or not is_down(uncached):
+        return False
+    if not may_repeat_startup(uncached, deps.settings, deps.operator.with_uncached_reads()):
+        return False
+    return _send_command(deps, uncached, job, uncached.slot.uid)
+
+
+def _send_command(deps: Dependencies, uncached: SlotSnapshot, job: Job, requester_uid: str) -> bool:
+    """Unsuspend the Job. Return False if it has changed since it was read."""
+    is_sent = deps.jobs.unsuspend(job, deps.locks.unsuspend_token(requester_uid))
+    if is_sent:
+        log.info("unsuspended power Job", slot=uncached.slot.name, job=job.name, requester=requester_uid)
+    return is_sent
 
 
 def _check_preconditions(ctx: TransitionContext, operation: Operation, uncached: SlotSnapshot) -> Blocked | None:
@@ -126,7 +146,9 @@ def _check_preconditions(ctx: TransitionContext, operation: Operation, uncached:
         return blocked
     if not ctx.deps.locks.holds(uncached.slot, _LOCK_KINDS[operation]):
         # This process was paused and lost the lock. The new holder finds the Job and decides.
-        return Blocked.without_condition("LockLost", "another operator replica holds the slot's lock", Effect.PAUSE)
+        return Delay.without_condition("LockLost", "another operator replica holds the slot's lock").with_effect(
+            Effect.PAUSE
+        )
     return blocked or _check_drain_and_job(ctx, operation, uncached)
 
 
@@ -134,7 +156,7 @@ def _check_drain_and_job(ctx: TransitionContext, operation: Operation, uncached:
     """Check that the Node is still drained, for a shutdown, and that the Job's command matches the current slot."""
     remaining = ctx.deps.drainer.remaining_work(uncached) if operation is Operation.SHUTDOWN_NODE else ""
     if remaining:
-        return Blocked.without_condition("DrainIncomplete", remaining, Effect.DELAY)
+        return Delay.without_condition("DrainIncomplete", remaining).with_effect(Effect.DELAY)
     digest = template_annotations(ctx.require_job()).get(names.ANNOTATION_COMMAND_DIGEST)
     image = ctx.deps.options.jobs.driver_image()
     if operation is Operation.SHUTDOWN_NODE:
@@ -142,11 +164,9 @@ def _check_drain_and_job(ctx: TransitionContext, operation: Operation, uncached:
     else:
         command = build_power_command(uncached.slot, PowerAction.ON, image, keep_relay_on=must_keep_relay_on(uncached))
     if digest != command.digest():
-        return Blocked.without_condition(
-            "JobOutdated",
-            "the slot's spec or the operator's configuration changed, so the Job will be created again",
-            Effect.DELAY,
-        )
+        return Delay.without_condition(
+            "JobOutdated", "the slot's spec or the operator's configuration changed, so the Job will be created again"
+        ).with_effect(Effect.DELAY)
     return None
 
 

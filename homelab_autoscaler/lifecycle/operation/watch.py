@@ -1,7 +1,7 @@
 """Keeps checking an unsuspended Job, because scheduling its pod and pulling its image can take minutes.
 
 Until the power command has begun, the Job is stopped if a guard blocks its operation or if the Node is no longer
-drained. A command that has begun is left to finish, unless a boot without a claim has begun since.
+drained. A command that has begun is left to finish, unless an outside boot has begun since.
 
 The container can start while the Job is being stopped. So the operation is rolled back only if it is certain that the
 container never ran. Otherwise the Job counts as lost. See docs/design/crash-safety.md.
@@ -24,6 +24,7 @@ from homelab_autoscaler.lifecycle.lock import LockHeldError
 from homelab_autoscaler.lifecycle.observation.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.operation import rollback
 from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd
+from homelab_autoscaler.lifecycle.step import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
@@ -44,17 +45,17 @@ _RUNNING_POLL_FACTOR: Final = 5
 """Once the shutdown command runs, the Node's pods are listed this many times less often."""
 
 
-def watch_job(deps: Dependencies, cached: SlotSnapshot) -> datetime | None:
-    """Check the slot's unsuspended Job, if it has one. Return when to check again, or None to wait for an event."""
+def watch_job(deps: Dependencies, cached: SlotSnapshot) -> StepResult:
+    """Check the slot's unsuspended Job, if it has one."""
     job = _find_unsuspended_job(cached)
     if job is None:
-        return None
+        return CONTINUE
     if _needs_action(deps, cached, job) and (uncached := deps.uncached_snapshots.read(*cached.key)) is not None:
         stop_job_if_obsolete(deps, uncached)
     if job_type(job) != names.JOB_TYPE_SHUTDOWN:
-        return None
+        return CONTINUE
     factor = _RUNNING_POLL_FACTOR if job.status.ready else 1
-    return cached.now + timedelta(seconds=deps.settings.drain_interval * factor)  # Pods are not watched.
+    return StepResult(cached.now + timedelta(seconds=deps.settings.drain_interval * factor))  # Pods are not watched.
 
 
 def stop_job_if_obsolete(deps: Dependencies, uncached: SlotSnapshot) -> None:
@@ -81,28 +82,28 @@ def stop_job_if_obsolete(deps: Dependencies, uncached: SlotSnapshot) -> None:
     deps.recorder.event(uncached.slot, "Normal", event_reason, f"Job {job.name} was stopped: {reason}")
 
 
-def resolve_stopped_job(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
-    """Roll back the operation of a stopped Job if it never ran. Return True if the slot needs another reconcile first.
+def resolve_stopped_job(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Roll back the operation of a stopped Job if it never ran. Stop if the slot needs another reconcile first.
 
     Raises:
         ConflictError: The slot or its claim changed since it was read.
     """
     stopped = deps.job_stopper.stopped_job(snapshot)
     if stopped is None:
-        return False
+        return CONTINUE
     job = stopped.job
     run_status = deps.pods.run_status(job, stopped.stopped_at, snapshot.now)
     is_cache_stale = any(entry.uid == job.uid and not entry.deleting for entry in snapshot.jobs)
     if run_status is RunStatus.UNDETERMINED or is_cache_stale:
         deps.jobs.stop_orphaned_pods(snapshot.slot)
-        return True
+        return stop_and_requeue(deps, snapshot)
     never_ran = run_status is RunStatus.NEVER_RAN
     if never_ran:
         log.info("stopped Job never ran", slot=snapshot.slot.name, job=job.name)
         with suppress(LockHeldError):  # The Job then counts as lost.
             _roll_back(deps, snapshot, job)
     deps.job_stopper.forget(snapshot)
-    return never_ran
+    return stop_and_requeue(deps, snapshot) if never_ran else CONTINUE
 
 
 def _roll_back(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> None:
@@ -113,7 +114,7 @@ def _roll_back(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> None:
     claim = snapshot.owning_claim
     if claim is not None and claim.wants_machine and is_requested_by(job, claim.uid):
         deps.claim_status.reset_startup(claim, f"Job {job.name} was stopped before it ran")
-    rollback.cancel_pending_shutdown(deps, snapshot, job)
+    rollback.forget_startup(deps, snapshot, job)
 
 
 def _find_unsuspended_job(snapshot: SlotSnapshot) -> Job | None:

@@ -60,8 +60,7 @@ def find_wait(
     applies = (record.heartbeat_lost, record.ignored_logins, record.skipped_counters) == mode
     if record.answer is None or record.answered_at is None or not applies:
         return CHECKING
-    is_hung_or_off = record.answer is Activity.UNREACHABLE and heartbeat_lost and not record.recently_used
-    if record.answer is not Activity.IDLE and not is_hung_or_off:
+    if record.answer is not Activity.IDLE:
         return describe_answer(record)
     if record.recently_used and find_active_test(slot, now) is None:
         return new_condition(SlotCondition.WAITING, True, IN_USE, _RECENTLY_USED)
@@ -117,6 +116,7 @@ def record_with_answer(snapshot: SlotSnapshot, job: Job, result: PowerResult, se
         heartbeat_lost=bool(snapshot.heartbeat_lost),
         ignored_logins=bool(check and check.ignores_logins),
         skipped_counters=bool(check and check.uses_counters is False),
+        idle_since=(previous.idle_since or at) if result.activity is Activity.IDLE else None,
     )
     if record.answer not in FAILED_ANSWERS:
         record = replace(record, has_guest=record.answer is Activity.GUEST)
@@ -145,7 +145,6 @@ def current_check(snapshot: SlotSnapshot) -> CheckRequest | None:
         check,
         uses_counters=check.uses_counters and not skips_counters,
         ignores_logins=_ignores_logins(snapshot.slot, snapshot.now),
-        allows_unreachable=bool(snapshot.heartbeat_lost) and not (snapshot.activity.recently_used or snapshot.is_host),
         is_host=snapshot.is_host,
         is_forced=snapshot.is_forced_off,
     )

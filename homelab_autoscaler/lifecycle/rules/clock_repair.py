@@ -8,10 +8,11 @@ from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.observation.snapshot import job_ended_at
+from homelab_autoscaler.lifecycle.rules import holds
 from homelab_autoscaler.slot.activity_record import ActivityRecord
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot import Boot
+from homelab_autoscaler.slot.boot.record import Startup
 from homelab_autoscaler.slot.future_times import event_times, is_far_ahead, plan_rewind, rewound
-from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 from homelab_autoscaler.slot.reclaim_request import return_grace_end
 from homelab_autoscaler.slot.record import record_types
 from homelab_autoscaler.slot.requests import SCRIPT_EXPIRY, StoredRequests
@@ -33,11 +34,15 @@ def restarted_waits(snapshot: SlotSnapshot, settings: Settings) -> dict[str, str
     if jump is None:
         return {}
     changes: dict[str, str | None] = {}
-    boot, command = Boot.read(slot), PowerOffCommand.read(slot)
-    if jump.skipped_since(boot.since) and replace(snapshot, now=jump.before).kept_on_until:
-        changes |= replace(boot, since=jump.after).changes_to(slot)
-    if jump.skipped_since(command.at, within=timedelta(seconds=settings.take_back_wait)):
-        changes |= replace(command, at=jump.after).changes_to(slot)
+    boot, before = snapshot.boot, replace(snapshot, now=jump.before)
+    if jump.skipped_since(boot.kept_since) and holds.kept_until(before):
+        boot = replace(boot, kept_since=jump.after)
+    if jump.skipped_since(boot.since) and (holds.grace_until(before) or holds.restart_wait_until(before)):
+        boot = replace(boot, since=jump.after)
+    if jump.skipped_since(boot.command.at, within=timedelta(seconds=settings.take_back_wait)):
+        boot = replace(boot, command=replace(boot.command, at=jump.after))
+    if boot != snapshot.boot:
+        changes |= boot.changes_to(slot)
     grace, grace_end = timedelta(seconds=settings.return_grace), return_grace_end(slot)
     if grace_end and jump.skipped_since(grace_end - grace, within=grace):
         changes[names.ANNOTATION_RETURN_UNTIL] = format_time(jump.after + grace)
@@ -93,8 +98,8 @@ def _corrected(record: Record, plan: Mapping[datetime, datetime], now: datetime,
         case ActivityRecord(), ActivityRecord() if moved != record:
             # An old answer must not look recent, and its Job must not be read again.
             return replace(record.without_answer(), job_uid=record.job_uid)
-        case Boot(startup_at=old_start, startup_until=until), Boot(startup_at=start) if old_start and until and start:
-            return replace(moved, startup_until=until - (old_start - start))
+        case Boot(startup=Startup() as old), Boot(startup=Startup() as new):
+            return replace(moved, startup=replace(new, until=old.until - (old.at - new.at)))
         case _, StoredRequests():
             return replace(moved, scripts=_with_limit(moved.scripts, now + SCRIPT_EXPIRY))
         case _, WakeBackoff():

@@ -12,10 +12,10 @@ from homelab_api.conditions import find_condition, new_condition, sanitize_messa
 from homelab_api.v2alpha1 import ClaimCondition, Node, NodeClaim, Reason, SlotCondition
 from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.rules.missing_kubelet import PROBE_FAILED
+from homelab_autoscaler.lifecycle.rules.silence import PROBE_FAILED
 from homelab_autoscaler.phase import has_foreign_cordon, has_lasting_cordon
+from homelab_autoscaler.slot.boot.record import Failure
 from homelab_autoscaler.slot.job_identity import job_type
-from homelab_autoscaler.slot.power_off_command import Failure
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 CIRCUIT_BUSY: Final = "CircuitBusy"
 NO_ANSWER: Final = "NoAnswer"
 STILL_REQUESTED: Final = "StillRequested"
+POWER_BUTTON_HINT: Final = "If the machine is still on, use its power button"
 _ALSO_ON_CLAIM: Final = frozenset(
     {ClaimCondition.JOB_FAILED, ClaimCondition.LOCKED, ClaimCondition.STARTUP_PAUSED, ClaimCondition.WAITING}
 )
@@ -83,7 +84,7 @@ def startup_overdue(snapshot: SlotSnapshot) -> Condition:
 
 
 def earlier_startup_running() -> Condition:
-    """Return the condition for a claim that waits for the boot of a claim that it superseded."""
+    """Return the condition for a claim that waits for the boot of an earlier claim."""
     message = "waiting for the boot that has already begun, so that no second power-on is needed"
     return waiting("EarlierStartupRunning", message)
 
@@ -135,8 +136,10 @@ def last_job_failure(snapshot: SlotSnapshot) -> list[Condition]:
     is_current = created_at is None or created_at <= (
         command.ended_at or snapshot.shutdown_progress.ended_at or created_at
     )
-    if command.error and command.failure is not Failure.INHIBITED and is_current:
-        message = f"a shutdown Job failed: {command.error}"
+    # A Job that could not reach a silent machine shows no fault, unless a user is waiting for it.
+    is_relevant = snapshot.is_running or snapshot.boot.is_reported_on or snapshot.is_forced or not command.refused_at
+    if command.error and command.failure is not Failure.INHIBITED and is_current and is_relevant:
+        message = f"a shutdown Job failed: {command.error}{'' if snapshot.is_running else f'. {POWER_BUTTON_HINT}'}"
         return [new_condition(SlotCondition.JOB_FAILED, True, events.SHUTDOWN_JOB_FAILED, message)]
     if newest is not None and newest.status.reason in (Reason.STARTUP_JOB_FAILED, Reason.STARTUP_JOB_TIMEOUT):
         return [new_condition(SlotCondition.JOB_FAILED, True, str(newest.status.reason), newest.status.message)]

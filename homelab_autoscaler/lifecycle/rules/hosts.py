@@ -93,27 +93,29 @@ def _stays_unusable(host: SlotSnapshot, inputs: RequestInput) -> bool:
 def find_running_dependent(host: SlotSnapshot) -> str:
     """Return the name of a dependent that may be on, starting or stopping, or "".
 
-    A silent dependent may be stopping, rebooting or disconnected, so it counts for a while, unless its power device has
-    confirmed that it is off. A forced shutdown only waits briefly after the dependent's own shutdown.
+    A silent dependent may be stopping, rebooting or disconnected, so it counts while its power device reports it on.
+    Otherwise it counts for a while, unless that device has confirmed its shutdown. A forced shutdown only waits briefly after the dependent's own shutdown.
     """
     wait = timedelta(seconds=host.power_off_wait) if host.is_forced_off else _SILENT_DEPENDENT_WAIT
     for dependent in host.dependents:
         has_run = dependent.boot.since is not None and not host.is_forced_off
         silent_since = dependent.shutdown_ended_at() or (dependent.observation.since if has_run else None)
         may_be_on = silent_since and abs(host.now - silent_since) < wait and not _is_confirmed_off(dependent)
-        if may_be_on or dependent.awaits_probe or is_active(dependent):
+        is_reported_on = dependent.boot.is_reported_on and not host.is_forced_off
+        if may_be_on or is_reported_on or dependent.awaits_probe or is_active(dependent):
             return dependent.slot.name
     return ""
 
 
 def is_active(dependent: SlotSnapshot) -> bool:
     """Return whether the dependent responds, is starting or has a running Job."""
-    is_booting = any(claim.is_starting_up and claim.status.power_requested_at for claim in dependent.claims)
-    return dependent.is_running or is_booting or bool(dependent.unfinished_jobs())
+    claim = dependent.live_claim
+    is_booting = dependent.awaits_boot or (claim and claim.is_starting_up and claim.status.power_requested_at)
+    return dependent.is_running or bool(is_booting) or bool(dependent.unfinished_jobs())
 
 
 def _is_confirmed_off(dependent: SlotSnapshot) -> bool:
-    return dependent.command.succeeded and confirms_power_off(dependent.slot)
+    return dependent.boot.is_shut_down and confirms_power_off(dependent.slot)
 
 
 def dependency_requests(inputs: RequestInput) -> Iterator[MachineRequest]:

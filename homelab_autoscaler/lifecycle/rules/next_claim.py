@@ -6,17 +6,11 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, PowerState
 from homelab_autoscaler.claim.attempts import creation_backoff, exhausted_until, is_exhausted, needs_summary
 from homelab_autoscaler.claim.names import is_next_name_free
-from homelab_autoscaler.claim.transitions import STARTUP_FAILURES
-from homelab_autoscaler.lifecycle.jobs.command import driver_steps, uses_wake_on_lan
-from homelab_autoscaler.lifecycle.rules.conditions import unanswered_wake
-from homelab_autoscaler.lifecycle.rules.earlier_boot import was_superseded_during_boot
-from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.slot.power_test import MAX_POWER_CYCLE_TEST_DURATION, find_active_test
 
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.lifecycle.rules.requests import MachineRequest, RequestInput
 
@@ -26,14 +20,12 @@ def find_next_request(inputs: RequestInput) -> MachineRequest | None:
     snapshot = inputs.snapshot
     # A request that does not wake leaves a machine alone that is down, or that its owner has powered on.
     # A slot's first boot can be adopted, even if its owner has powered it on.
-    keeps_on = snapshot.is_running and (snapshot.never_used or not snapshot.boot.is_owners)
+    keeps_on = snapshot.is_running and (snapshot.never_used or not snapshot.boot.is_reclaim_due)
     request = next((request for request in inputs.counted if request.wakes or keeps_on), None)
-    return (
-        None if request is None or snapshot.identity.wrong_machine_message or _needs_power_cycle(snapshot) else request
-    )
+    return None if snapshot.identity.wrong_machine_message else request
 
 
-def claim_due_at(inputs: RequestInput) -> datetime | None:  # noqa: PLR0911 - one return for each case
+def claim_due_at(inputs: RequestInput) -> datetime | None:
     """Return when the claim for `find_next_request` may be created, or None if an event has to come first."""
     snapshot, claim, now = inputs.snapshot, inputs.snapshot.owning_claim, inputs.snapshot.now
     slot, state, is_released = snapshot.slot, snapshot.decision_input(), claim is not None and claim.active
@@ -48,9 +40,7 @@ def claim_due_at(inputs: RequestInput) -> datetime | None:  # noqa: PLR0911 - on
         return snapshot.take_back.outlasted_at(snapshot.node, now, inputs.settings) or now
     if is_released:
         return now if state.counts_as_on else None  # Otherwise the released claim is about to complete.
-    if not inputs.wakes or (snapshot.is_running and snapshot.has_pending_shutdown):
-        return None  # The machine is booting by itself, and a claim would send it a power-on command.
-    return _backoff_end(inputs)
+    return _backoff_end(inputs) if inputs.wakes else None
 
 
 def describe_next_claim(inputs: RequestInput, request: MachineRequest) -> str:
@@ -82,24 +72,3 @@ def _backoff_end(inputs: RequestInput) -> datetime | None:
     if last.phase is not ClaimPhase.FAILED or last.finished_at > now:  # A future time is from a wrong clock.
         return now
     return last.finished_at + creation_backoff(last.attempt)
-
-
-def _needs_power_cycle(snapshot: SlotSnapshot) -> bool:
-    """Return whether a boot has failed, and a power-off before the next one can work."""
-    claim, slot, up_since = snapshot.owning_claim, snapshot.slot, snapshot.observation.since
-    has_failed = claim and (claim.status.reason in STARTUP_FAILURES or was_superseded_during_boot(claim))
-    if claim is None or not has_failed or claim.status.started_at is None:
-        return False
-    if slot.spec.probe is not None or snapshot.is_usable or snapshot.boot.is_unseen:
-        return False  # A failed probe never causes a power-off.
-    if snapshot.is_running:
-        return not (up_since and claim.status.finished_at and up_since > claim.status.finished_at)
-    # A machine can respond without a Node. For example, a kubelet that resumes does not register a deleted Node again.
-    may_respond = uses_wake_on_lan(slot) and not unanswered_wake(slot, claim)
-    return snapshot.has_pending_shutdown and (may_respond or not _shuts_down_only_itself(slot))
-
-
-def _shuts_down_only_itself(slot: Node) -> bool:
-    """Return whether the power-off needs the machine's operating system, as with SSH."""
-    power = None if slot.spec.shutdown_pod_spec else slot.spec.power
-    return power is not None and all(step.machine_port for step in driver_steps(power, PowerAction.OFF))

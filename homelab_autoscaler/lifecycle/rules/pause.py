@@ -23,7 +23,6 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, PowerState
 from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT, boot_window, is_past_deadline
-from homelab_autoscaler.lifecycle.rules.earlier_boot import was_superseded_during_boot
 from homelab_autoscaler.phase import has_foreign_cordon, has_lasting_cordon
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.future_times import is_far_ahead
@@ -50,13 +49,13 @@ def timeout_start(snapshot: SlotSnapshot, since: datetime) -> datetime:
 
 
 def found_machine_running(snapshot: SlotSnapshot) -> bool:
-    """Return whether the owning claim is pending for a running machine that the operator did not power on.
+    """Return whether the owning claim is pending for a running machine, and has sent no startup.
 
     Such a claim must not fail, because that would power off a machine that may be running a user's pods. A machine
     counts as running while its kubelet runs, even if the Node is not Ready, and while it reboots during a node wait.
     """
     claim = _starting_claim(snapshot)
-    if claim is None or claim.phase is not ClaimPhase.PENDING or _may_have_been_powered_on(snapshot, claim):
+    if claim is None or claim.phase is not ClaimPhase.PENDING or claim.status.power_requested_at is not None:
         return False
     return snapshot.is_running or _is_rebooting(snapshot, claim)
 
@@ -187,18 +186,3 @@ def _starting_claim(snapshot: SlotSnapshot) -> NodeClaim | None:
     """Return the owning claim if it is pending or booting, unless the Node is not this slot's machine."""
     claim = snapshot.owning_claim
     return claim if claim and claim.is_starting_up and not snapshot.is_foreign_node else None
-
-
-def _may_have_been_powered_on(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
-    """Return whether the operator may have powered the machine on, for this claim or an earlier one.
-
-    The pending shutdown that the claim records for itself when it is committed does not count. Neither does one
-    that it inherited with a fully booted machine.
-    """
-    if claim.status.power_requested_at is not None:
-        return True
-    has_unfinished_boot = any(other.committed and was_superseded_during_boot(other) for other in snapshot.claims)
-    took_over_booted_machine = not (claim.is_applied or has_unfinished_boot)
-    boot = snapshot.boot
-    is_pending = boot.carried_over or boot.claim_uid not in {"", claim.uid}
-    return is_pending and not took_over_booted_machine and not boot.manual

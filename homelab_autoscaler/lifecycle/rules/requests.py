@@ -8,7 +8,16 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import Reason, RequestStatus
-from homelab_autoscaler.claim.sources import ADOPTION, FROM_USERS, MANUAL, SCHEDULE, SOURCES, WAKE_ON_DEMAND, source_of
+from homelab_autoscaler.claim.sources import (
+    ADOPTION,
+    FROM_USERS,
+    MANUAL,
+    MANUAL_POWER_ON,
+    SCHEDULE,
+    SOURCES,
+    WAKE_ON_DEMAND,
+    source_of,
+)
 from homelab_autoscaler.slot.node_protection import NodeProtection
 
 if TYPE_CHECKING:
@@ -182,7 +191,7 @@ def find_veto(inputs: RequestInput, source: Source) -> Veto | None:  # noqa: PLR
     snapshot = inputs.snapshot
     if snapshot.is_reclaimed:
         return Veto(Reason.EMERGENCY_RECLAIM, "the machine is reclaimed")
-    if snapshot.keep_off:
+    if snapshot.keep_off and source is not MANUAL_POWER_ON:  # A later *off* ends that request.
         return Veto(Reason.KEPT_OFF, f"the machine is {snapshot.keep_off.describe()}")
     if snapshot.is_tested_off:
         return Veto(Reason.KEPT_OFF, "a power test is powering the machine off")
@@ -190,7 +199,7 @@ def find_veto(inputs: RequestInput, source: Source) -> Veto | None:  # noqa: PLR
         return Veto(Reason.KILL_SWITCH, "the kill switch of its schedule is on")
     if snapshot.power_cut and snapshot.is_shed:
         return Veto(Reason.UPS_SHED, snapshot.power_cut.message)
-    if source in FROM_USERS:
+    if source in FROM_USERS or source is MANUAL_POWER_ON:
         return None
     if source is not ADOPTION and snapshot.take_back.is_deleted_by_user:  # The deletion has ended an earlier adoption.
         return Veto(Reason.DELETED_BY_HAND, "a user has deleted its claim, so it powers off first")

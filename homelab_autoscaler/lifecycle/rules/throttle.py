@@ -12,8 +12,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.claim.deadlines import stuck_timeout
 from homelab_autoscaler.lifecycle.rules import conditions
-from homelab_autoscaler.lifecycle.rules.earlier_boot import was_superseded_during_boot
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.job_identity import job_slot_name, job_type, slot_of_probe
 from homelab_autoscaler.slot.serial_boots import SerialBoots, boots_serially
 
@@ -76,6 +75,7 @@ def _slots_ahead(
     ahead = {(job.namespace, job_slot_name(job)) for job in jobs if _is_active_startup(job, now, settings)}
     waking = {key for job in jobs for key in slot_of_probe(job, names.JOB_TYPE_WAKE)}
     ahead |= {key for key in others if "/".join(key) in waking}
+    ahead |= {key for key, other in others.items() if Boot.read(other).awaited_startup(now)}
     for claim in claims:
         other = others.get(key := (claim.namespace, claim.slot_name))
         is_older = own_claim is not None and _age_order(claim, now) < _age_order(own_claim, now)
@@ -93,8 +93,7 @@ def _is_active_startup(job: Job, now: datetime, settings: Settings) -> bool:
 
 def _is_booting(claim: NodeClaim, slot: Node, now: datetime, settings: Settings) -> bool:
     has_startup = claim.wants_machine and claim.phase is ClaimPhase.BOOTING and bool(claim.status.job_name)
-    is_awaited = claim.committed and was_superseded_during_boot(claim) and bool(Boot.read(slot).claim_uid)
-    return (has_startup or is_awaited) and now < (claim.status.started_at or now) + stuck_timeout(claim, slot, settings)
+    return has_startup and now < (claim.status.started_at or now) + stuck_timeout(claim, slot, settings)
 
 
 def _is_waiting(claim: NodeClaim, slot: Node) -> bool:

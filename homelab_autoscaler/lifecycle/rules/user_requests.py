@@ -3,7 +3,7 @@
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from homelab_api.v2alpha1 import ClaimPhase, Reason
+from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.claim.sources import (
     ADOPTION,
     MANUAL,
@@ -13,15 +13,15 @@ from homelab_autoscaler.claim.sources import (
     WAKE,
     has_idle_timeout_ended,
 )
-from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.claim.validation import invalid_claim_fields
+from homelab_autoscaler.lifecycle.rules.holds import kept_until
 from homelab_autoscaler.lifecycle.rules.requests import MachineRequest
+from homelab_autoscaler.lifecycle.rules.silence import boot_window
 from homelab_autoscaler.slot.power_test import PowerTest, has_passed_test, power_test_advice
 from homelab_autoscaler.slot.requests import ENDED_SCRIPTS, On
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
-    from datetime import datetime
 
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.lifecycle.rules.requests import RequestInput
@@ -47,16 +47,18 @@ def stored_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
     if record.wake:
         yield MachineRequest(WAKE, record.wake.by, is_polled=True)
     if record.untested:
-        yield MachineRequest(POWER_TEST, "not run yet", wakes=_awaits_boot_after_power_cut(snapshot))
+        yield MachineRequest(POWER_TEST, "not run yet", wakes=snapshot.boot.was_shed)
     if record.adopted:
-        yield MachineRequest(ADOPTION, wakes=_awaits_boot_after_power_cut(snapshot))
+        yield MachineRequest(ADOPTION, wakes=snapshot.boot.was_shed)
 
 
 def updated_record(inputs: RequestInput) -> StoredRequests:
     """Return the record that the slot should have now."""
     snapshot, record, claim = inputs.snapshot, inputs.snapshot.stored_requests, inputs.snapshot.owning_claim
     if snapshot.is_reclaimed and not snapshot.is_returning:
-        record = replace(record, on=None, adopted=False)
+        record = replace(record, on=None, wake=None, adopted=False)
+    if record.wake and snapshot.now >= record.wake.at + boot_window(snapshot, inputs.settings):
+        record = replace(record, wake=None)
     if record.untested and has_passed_test(snapshot.slot):
         record = replace(record, untested=False, adopted=True)
     if record.adopted and claim and has_idle_timeout_ended(claim):
@@ -67,29 +69,9 @@ def updated_record(inputs: RequestInput) -> StoredRequests:
             record = replace(record, adopted=False, untested=False)
         elif inputs.operator.schedules.why_closed(snapshot):
             record = replace(record, adopted=False)
-    if record.off and record.off.forced_at and _has_forced_boot_ended(snapshot, record.off.forced_at):
+    if record.off and record.off.forced_at and not snapshot.is_forced:
         record = replace(record, off=replace(record.off, forced_at=None))
     return record
-
-
-def _has_forced_boot_ended(snapshot: SlotSnapshot, forced_at: datetime) -> bool:
-    boot = snapshot.boot  # A boot that the operator's earlier startup has caused is still forced.
-    is_new_boot = bool(boot.manual or boot.immediate_restarts) and (boot.since or forced_at) > forced_at
-    return is_new_boot or not (snapshot.may_be_running or snapshot.take_back.claim)
-
-
-def _awaits_boot_after_power_cut(snapshot: SlotSnapshot) -> bool:
-    """Return whether a power cut has ended the machine's claim, and the machine has not been ready since."""
-    claim, last = snapshot.owning_claim, snapshot.slot.status.last_claim
-    if claim is not None and claim.status.ready_at:
-        return Reason.UPS_SHED in {claim.status.reason, end_reason(claim)}
-    resumed_at = snapshot.group.status.ups.resumed_at if snapshot.group and snapshot.group.status.ups else None
-    if last is None or resumed_at is None:
-        return last is not None and last.reason is Reason.UPS_SHED
-    has_boot_failed = last.last_failure_at and last.call in {ADOPTION.call, POWER_TEST.call}
-    # If the power cut ends during the shutdown, a second claim supersedes the one that was released.
-    was_superseded = last.reason is Reason.SUPERSEDED and last.scaled_down_at and last.scaled_down_at <= resumed_at
-    return bool(has_boot_failed or was_superseded or last.reason is Reason.UPS_SHED)
 
 
 def power_test_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
@@ -123,9 +105,9 @@ def is_test_over(snapshot: SlotSnapshot) -> bool:
 
 
 def manual_power_on_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
-    """Keep a machine on for a while after a boot without a claim."""
+    """Keep a machine on for a while after an outside boot or `wake`."""
     snapshot = inputs.snapshot
     is_claimable = snapshot.is_running and not snapshot.freeze  # A frozen pool keeps it on without changing its Node.
     is_claimed = snapshot.live_claim and snapshot.live_claim.status.ready_at
-    if (is_claimable or is_claimed) and (until := snapshot.kept_on_until):
+    if (is_claimable or is_claimed) and (until := kept_until(snapshot)):
         yield MachineRequest(MANUAL_POWER_ON, until=until, wakes=False)

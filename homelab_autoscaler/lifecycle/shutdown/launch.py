@@ -17,13 +17,15 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from homelab_api import names
+from homelab_api.meta import abbreviate
+from homelab_api.v2alpha1 import ClaimCondition
+from homelab_autoscaler.claim.sources import describe_requester
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.drain.drainer import DrainWait
 from homelab_autoscaler.lifecycle.drain.policy import claim_drain_timeout, current_drain_start
-from homelab_autoscaler.lifecycle.guards.base import GuardInput
+from homelab_autoscaler.lifecycle.guards.base import Effect, GuardInput
 from homelab_autoscaler.lifecycle.guards.table import all_blockers
 from homelab_autoscaler.lifecycle.jobs.spec import shutdown_job_name
-from homelab_autoscaler.lifecycle.observation.boot import Records, node_marker
 from homelab_autoscaler.lifecycle.operation import rollback
 from homelab_autoscaler.lifecycle.operation.transition import RequeueError, TransitionContext
 from homelab_autoscaler.lifecycle.operation.unsuspend import (
@@ -40,9 +42,13 @@ from homelab_autoscaler.lifecycle.rules.attempts import (
 from homelab_autoscaler.lifecycle.rules.next_claim import describe_next_claim, find_next_request
 from homelab_autoscaler.lifecycle.rules.requests import RequestInput
 from homelab_autoscaler.phase import Operation
+from homelab_autoscaler.slot.annotation_values import MAX_TEXT_LENGTH
+from homelab_autoscaler.slot.boot.events import ShutdownBegins
+from homelab_autoscaler.slot.boot.evidence import node_marker
+from homelab_autoscaler.slot.boot.record import ShutdownCause
+from homelab_autoscaler.slot.boot.transitions import changes_for
 from homelab_autoscaler.slot.finalizer import with_finalizer
 from homelab_autoscaler.slot.lock import LockKind
-from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
@@ -102,12 +108,35 @@ def lock_slot(ctx: TransitionContext) -> None:
     record = record.with_drain(drain_start, claim_drain_timeout(snapshot))
     if annotations or record != snapshot.shutdown_progress:
         annotations |= record.changes_to(ctx.slot)
-    # A kubelet that reports Ready=False may be starting, and may become Ready just before it shuts down.
-    command = replace(snapshot.command, refused_at=None, node_before=node_marker(snapshot.node, "True", "Unknown"))
-    if record.claim_uid != snapshot.shutdown_progress.claim_uid:
-        command = replace(command, error="", failure=None)
-    annotations |= Records(snapshot.boot, command).changes(ctx.slot) | PowerOffCommand.changes(ctx.slot, command)
+    annotations |= changes_for(ctx.slot, _begin_event(snapshot))
     _acquire_lock(ctx, annotations)
+
+
+def _begin_event(snapshot: SlotSnapshot) -> ShutdownBegins:
+    claim = snapshot.owning_claim
+    event = ShutdownBegins(
+        snapshot.now,
+        _find_cause(snapshot),
+        # A kubelet that reports Ready=False may be starting, and may become Ready just before it shuts down.
+        node_before=node_marker(snapshot.node, "True", "Unknown"),
+        is_retry=snapshot.shutdown_progress.claim_uid == (claim.uid if claim else ""),
+    )
+    if claim is None:
+        return event
+    idle = claim.condition(ClaimCondition.IDLE)
+    idle_since = idle.last_transition_time if idle and idle.status == "True" else claim.metadata.deletion_timestamp
+    return replace(event, last_request=abbreviate(describe_requester(claim), MAX_TEXT_LENGTH), idle_since=idle_since)
+
+
+def _find_cause(snapshot: SlotSnapshot) -> ShutdownCause:
+    causes = {
+        ShutdownCause.POWER_CUT: snapshot.is_shedding,
+        ShutdownCause.KILL_SWITCH: snapshot.has_kill_switch_on,
+        ShutdownCause.FORCE: snapshot.is_forced,
+        ShutdownCause.POWER_TEST: snapshot.is_tested_off,
+        ShutdownCause.OFF: snapshot.keep_off is not None,
+    }
+    return next((cause for cause, applies in causes.items() if applies), ShutdownCause.NOT_REQUESTED)
 
 
 def lock_slot_for_job(ctx: TransitionContext) -> None:
@@ -156,7 +185,7 @@ def confirm_drain_uncached(ctx: TransitionContext) -> None:
 def wait_until_idle(ctx: TransitionContext) -> None:
     """Wait with the drained Node for the guards that have allowed only the drain."""
     inputs = GuardInput(Operation.SHUTDOWN_NODE, ctx.snapshot, ctx.deps.settings, ctx.deps.operator, ctx.claim_uid)
-    if blocked := next((entry for entry in all_blockers(inputs) if entry.allows_drain), None):
+    if blocked := next((entry for entry in all_blockers(inputs) if entry.effect is Effect.DRAIN_AND_WAIT), None):
         raise RequeueError(blocked.until, *blocked.conditions)
 
 

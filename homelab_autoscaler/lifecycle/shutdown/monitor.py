@@ -14,7 +14,6 @@ from homelab_api.meta import format_duration
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.jobs.client import has_check_container, job_timeout_start, was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.jobs.command import CHECK_CONTAINER_SECONDS, confirms_power_off, uses_wake_on_lan
-from homelab_autoscaler.lifecycle.observation.boot import Records, node_marker
 from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.lifecycle.operation.watch import find_job_failure
@@ -23,9 +22,12 @@ from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import ExitCode
 from homelab_autoscaler.runtime import get_or_none
 from homelab_autoscaler.slot.activity_record import ActivityRecord
+from homelab_autoscaler.slot.boot.events import ShutdownEnds
+from homelab_autoscaler.slot.boot.evidence import node_marker
+from homelab_autoscaler.slot.boot.record import Failure, Outcome
+from homelab_autoscaler.slot.boot.transitions import changes_for
 from homelab_autoscaler.slot.job_identity import job_slot_name
 from homelab_autoscaler.slot.lock import LockKind, read_lock
-from homelab_autoscaler.slot.power_off_command import Failure, Outcome, PowerOffCommand
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
@@ -101,17 +103,18 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
         outcome = Outcome.ALREADY_OFF if result and result.changed_nothing and not job.status.failed else Outcome.SENT
     else:
         outcome = Outcome.NOT_SENT if end.never_ran else Outcome.UNKNOWN
-    boot, command = snapshot.boot, snapshot.command.after_job(outcome, ended_at, end.last_error, end.failure)
-    boot = boot.without_pending_shutdown() if job.succeeded else boot
-    if snapshot.is_running and min(boot.since or ended_at, snapshot.observation.since or ended_at) > ended_at:
-        command = snapshot.command  # The Job was for an earlier boot.
-    elif job.succeeded:
-        # The command may or may not have reached a boot that began while the Job ran.
-        boot = boot if snapshot.has_booted_during(job) else replace(boot, manual=False, has_owner=False)
-        command = _with_evidence(ctx, snapshot, command, result)
+    event = ShutdownEnds(ended_at, outcome, end.last_error, end.failure)
     progress = replace(snapshot.shutdown_progress, job_name=job.name).ended(ended_at, outcome, end.failure)
-    annotations = Records(boot, command).changes(slot) | progress.changes_to(slot) | _activity_changes(ctx, slot, job)
+    annotations = progress.changes_to(slot) | _activity_changes(ctx, slot, job)
+    if not _has_booted_since(snapshot, ended_at):
+        annotations |= changes_for(slot, _with_evidence(ctx, snapshot, event, result) if job.succeeded else event)
     ctx.deps.locks.release_and_annotate(slot, annotations)
+
+
+def _has_booted_since(snapshot: SlotSnapshot, ended_at: datetime) -> bool:
+    """Return whether the stored boot began after the Job. Its command may have reached a boot that began during it."""
+    came_up_at = min(snapshot.boot.since or ended_at, snapshot.observation.since or ended_at)
+    return snapshot.is_running and came_up_at > ended_at
 
 
 def _activity_changes(ctx: TransitionContext, slot: Node, job: Job) -> dict[str, str | None]:
@@ -125,22 +128,27 @@ def _activity_changes(ctx: TransitionContext, slot: Node, job: Job) -> dict[str,
 
 
 def _with_evidence(
-    ctx: TransitionContext, snapshot: SlotSnapshot, command: PowerOffCommand, result: DriverExit | None
-) -> PowerOffCommand:
+    ctx: TransitionContext, snapshot: SlotSnapshot, event: ShutdownEnds, result: DriverExit | None
+) -> ShutdownEnds:
     """Add what the kubelet had last reported when the Job succeeded, and whether a startup may follow at once."""
     slot, node = snapshot.slot, snapshot.node
     if node is None:
-        return command
+        return event
     # SSH and Talos only see that the machine no longer responds. It may still be shutting down and miss a power-on.
     is_confirmed = result and result.reported_power is PowerAction.OFF and confirms_power_off(slot)
     renewed_at = ctx.deps.heartbeats.last_renewal(node.name) if is_confirmed else None
     # Only Wake-on-LAN repeats its command until such a machine is off.
     repeats_until_off = uses_wake_on_lan(slot) and slot.spec.startup_timeout > snapshot.power_off_wait
-    # A change to Ready=True since the command is already the return, so it must not replace the stored marker.
-    marker = node_marker(node, "False") or command.node_before or node_marker(node, "True", "Unknown")
+    if renewed_at:
+        node_before = node_marker(node, "True", "False", "Unknown")  # Only a later change can be the return.
+    elif slot.may_suspend:
+        # A change to Ready=True since the command is already the return, so it must not replace the stored marker.
+        node_before = node_marker(node, "False") or snapshot.command.node_before or node_marker(node, "True", "Unknown")
+    else:
+        node_before = ""
     return replace(
-        command,
-        node_before=marker if renewed_at or slot.may_suspend else command.node_before,
+        event,
+        node_before=node_before,
         last_heartbeat=renewed_at.isoformat() if renewed_at else "",
         is_stopping=bool(renewed_at or repeats_until_off) and not node.status_unknown,
     )
@@ -155,7 +163,7 @@ def report_failure(ctx: TransitionContext) -> None:
 
 
 def unlock_and_record_lost_job(ctx: TransitionContext) -> None:
-    """Record that the Job's result is unknown. The shutdown stays pending, and the settle time begins."""
+    """Record that the Job's result is unknown. The settle time begins."""
     deps, end = ctx.deps, ctx.end
     slot = deps.locks.latest_slot(ctx.slot)
     record = ShutdownProgress.read(slot)
@@ -171,6 +179,6 @@ def unlock_and_record_lost_job(ctx: TransitionContext) -> None:
 
 def lost_job_changes(snapshot: SlotSnapshot, error: str) -> dict[str, str | None]:
     """Return the annotation changes that end the shutdown with an unknown result."""
-    command = snapshot.command.after_job(Outcome.UNKNOWN, snapshot.now, error)
+    event = ShutdownEnds(snapshot.now, Outcome.UNKNOWN, error)
     progress = snapshot.shutdown_progress.ended(snapshot.now, Outcome.UNKNOWN)
-    return Records(snapshot.boot, command).changes(snapshot.slot) | progress.changes_to(snapshot.slot)
+    return changes_for(snapshot.slot, event) | progress.changes_to(snapshot.slot)

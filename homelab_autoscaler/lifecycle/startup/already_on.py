@@ -5,8 +5,8 @@ through three steps:
 
 1. It waits until no earlier shutdown can still take effect.
 2. It is committed: the slot is locked and the claim gets its finalizer, as in any other startup.
-3. It passes the readiness gate. The claim stays `pending` until then. Unless the machine has a pending shutdown from
-   an earlier claim, this wait has no timeout and does not keep the lock.
+3. It passes the readiness gate. The claim stays `pending` until then. This wait has no timeout, and does not keep the
+   lock.
 
 See docs/design/claims.md.
 """
@@ -65,6 +65,6 @@ def _commit(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Non
     ctx = TransitionContext(deps, snapshot)
     ctx.claim = fresh_claim
     launch.add_claim_finalizer(ctx)
-    launch.lock_slot_and_record_pending_shutdown(ctx)
+    launch.lock_slot_and_record_startup(ctx)
     message = f"machine {snapshot.slot.name} was already on"
     deps.claim_status.set_machine_committed(ctx.require_claim(), message, power_requested=False)

@@ -1,11 +1,11 @@
 """Cancels startups that are no longer needed, before any other operation runs on the slot.
 
-Each startup records a pending shutdown on the slot, so that a cancelled startup is followed by a power-off. That
-record is cancelled too if it is certain that no power command was sent: no container of the Job ever ran.
-This evidence is kept in memory. After a restart, the command is assumed to have been sent.
+The record of the startup stays, so that its boot counts as the operator's and is followed by a power-off. It is removed
+only if it is certain that no container of the Job ever ran. This evidence is kept in memory. After a restart, the
+command is assumed to have been sent.
 
 If a new claim has superseded the one that created the Job, the Job keeps running while the new claim waits for that
-boot (see `earlier_boot`). See docs/design/crash-safety.md.
+boot (see `earlier_startup`). See docs/design/crash-safety.md.
 """
 
 from typing import TYPE_CHECKING
@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING
 import structlog
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle.rules.earlier_boot import earlier_boot_deadline
+from homelab_autoscaler.lifecycle.rules.earlier_startup import earlier_startup_end
+from homelab_autoscaler.lifecycle.step import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.slot.job_identity import is_requested_by
 
 if TYPE_CHECKING:
@@ -23,10 +24,10 @@ if TYPE_CHECKING:
 log = structlog.get_logger(__name__)
 
 
-def cancel_obsolete_startup(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
-    """Delete the startup Jobs of claims that were deleted or have ended. Return True if the slot must wait."""
+def cancel_obsolete_startup(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Delete the startup Jobs of claims that were deleted or have ended."""
     current_claim_uid = snapshot.live_claim.uid if snapshot.live_claim else ""
-    is_awaited = snapshot.now < (earlier_boot_deadline(snapshot, deps.settings) or snapshot.now)
+    is_awaited = earlier_startup_end(snapshot) is not None
     obsolete_jobs = [
         job
         for job in snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP)
@@ -35,4 +36,4 @@ def cancel_obsolete_startup(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     for job in obsolete_jobs:
         log.info("deleting startup Job of cancelled startup", slot=snapshot.slot.name, job=job.name)
         deps.job_stopper.stop(snapshot, job)
-    return bool(obsolete_jobs)
+    return stop_and_requeue(deps, snapshot) if obsolete_jobs else CONTINUE

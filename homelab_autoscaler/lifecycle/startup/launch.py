@@ -5,30 +5,41 @@ again finds the earlier writes and does the rest. See docs/design/crash-safety.m
 
 """
 
-from typing import TYPE_CHECKING
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
+from homelab_api.meta import abbreviate
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
+from homelab_autoscaler.claim.sources import WAKE, current_sources, describe_requester
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
 from homelab_autoscaler.lifecycle.jobs.spec import startup_job_name
-from homelab_autoscaler.lifecycle.observation.boot import Records, with_startup
 from homelab_autoscaler.lifecycle.operation.transition import RequeueError, TransitionContext
 from homelab_autoscaler.lifecycle.operation.unsuspend import try_unsuspend, waiting_for_job_name
 from homelab_autoscaler.lifecycle.rules import conditions
-from homelab_autoscaler.lifecycle.rules.missing_kubelet import must_keep_relay_on
+from homelab_autoscaler.lifecycle.rules.silence import boot_window, must_keep_relay_on
 from homelab_autoscaler.phase import Operation, describe_deletion
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.runtime import reread
 from homelab_autoscaler.runtime.client.objects import add_finalizer
-from homelab_autoscaler.slot.boot_record import cancel_startup
+from homelab_autoscaler.slot.annotation_values import MAX_TEXT_LENGTH
+from homelab_autoscaler.slot.boot import Boot
+from homelab_autoscaler.slot.boot.events import StartupNotSent, StartupSent
+from homelab_autoscaler.slot.boot.record import Startup
+from homelab_autoscaler.slot.boot.transitions import changes_for
 from homelab_autoscaler.slot.finalizer import with_finalizer
 from homelab_autoscaler.slot.lock import LockKind
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
+    from homelab_api.v2alpha1 import NodeClaim
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
+
+_RECORD_REFRESH: Final = timedelta(seconds=30)
 
 
 def reload_claim(ctx: TransitionContext) -> None:
@@ -53,19 +64,32 @@ def wait_for_node_deletion(ctx: TransitionContext) -> None:
 
 
 def check_job_is_allowed(ctx: TransitionContext) -> None:
-    """Create the Job with server-side dry run, so that a Job that would be denied leaves no pending shutdown."""
+    """Create the Job with server-side dry run, so that a Job that would be denied leaves no record."""
     if ctx.job is None:
         with waiting_for_job_name(ctx):
             ctx.deps.jobs.dry_run_create(_job_manifest(ctx), ctx.claim_uid)
 
 
-def lock_slot_and_record_pending_shutdown(ctx: TransitionContext) -> None:
-    """Write the lock, the boot record with the pending shutdown, and the slot's finalizer in one patch."""
-    deps, snapshot = ctx.deps, ctx.snapshot
-    # A claim that finds its machine on sends no command.
-    boot = with_startup(snapshot.boot, snapshot, deps.settings) if snapshot.power is PowerState.OFF else snapshot.boot
-    annotations = Records(boot.for_claim(ctx.claim_uid), snapshot.command).changes(ctx.slot)
+def lock_slot_and_record_startup(ctx: TransitionContext) -> None:
+    """Write the lock, the startup's record and the slot's finalizer in one patch."""
+    deps, snapshot, claim = ctx.deps, ctx.snapshot, ctx.require_claim()
+    known = Boot.read(ctx.slot).startup
+    # A write in each retry of a startup would trigger the next retry at once.
+    is_recorded = known is not None and known.claim_uid == claim.uid and abs(snapshot.now - known.at) < _RECORD_REFRESH
+    annotations = {}
+    if snapshot.power is PowerState.OFF and not is_recorded:  # A claim that finds its machine on sends no command.
+        job_name = startup_job_name(claim.name, claim.uid)
+        annotations = changes_for(ctx.slot, startup_event(snapshot, claim, job_name, deps.settings))
     ctx.slot = deps.locks.acquire(ctx.slot, LockKind.SCALE_UP, annotations, finalizers=with_finalizer(ctx.slot))
+
+
+def startup_event(snapshot: SlotSnapshot, claim: NodeClaim, job_name: str, settings: Settings) -> StartupSent:
+    """Return the event to store before a Job sends a startup for this claim."""
+    now, is_wake = snapshot.now.replace(microsecond=0), current_sources(claim) == {WAKE}
+    requester = abbreviate(describe_requester(claim), MAX_TEXT_LENGTH)
+    return StartupSent(
+        now, Startup(now, now + boot_window(snapshot, settings), claim.uid, requester, is_wake, job_name)
+    )
 
 
 def add_claim_finalizer(ctx: TransitionContext) -> None:
@@ -117,7 +141,7 @@ def discard_job(ctx: TransitionContext, blocked: Blocked) -> None:
 
     With `Effect.PAUSE`, nothing changes. With `CANCEL`, a suspended Job is deleted, even if it starts in the meantime.
     With `DELAY`, the Job is deleted unless it has started, and the claim is reset so that it can get a new Job. The
-    pending shutdown is cancelled only if it is certain that the Job never ran.
+    startup's record is removed only if it is certain that the Job never ran.
     """
     deps, job, claim = ctx.deps, ctx.require_job(), ctx.require_claim()
     if blocked.effect is Effect.PAUSE:
@@ -127,7 +151,7 @@ def discard_job(ctx: TransitionContext, blocked: Blocked) -> None:
         # Update the claim first. A crash before the delete leaves a suspended Job, which is checked again.
         deps.claim_status.reset_startup(claim, f"Job {job.name} was cancelled: {blocked.message}")
     if deps.jobs.cancel(job, keep_if_started=is_delayed):
-        deps.locks.release(ctx.slot, cancel_startup(ctx.slot, claim.uid))
+        deps.locks.release(ctx.slot, changes_for(ctx.slot, StartupNotSent(ctx.snapshot.now, claim.uid)))
     elif not is_delayed:  # After a delay, the Job may still be running, so the slot stays locked.
         deps.locks.release(ctx.slot)
 

@@ -19,8 +19,6 @@ from homelab_autoscaler.claim.status import is_condition_true
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend, job_timeout_start, template_annotations
 from homelab_autoscaler.lifecycle.jobs.command import SHUTTING_DOWN, uses_wake_on_lan
-from homelab_autoscaler.lifecycle.observation.boot import Records
-from homelab_autoscaler.lifecycle.observation.outdated import is_outdated
 from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.lifecycle.operation.watch import find_job_failure
@@ -28,11 +26,11 @@ from homelab_autoscaler.lifecycle.rules.conditions import with_start_problem
 from homelab_autoscaler.lifecycle.rules.pause import timeout_start
 from homelab_autoscaler.lifecycle.startup import already_on, launch, readiness
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
-from homelab_autoscaler.runtime import patch_metadata, reread
-from homelab_autoscaler.slot.boot_record import cancel_startup
+from homelab_autoscaler.runtime import reread
+from homelab_autoscaler.slot.boot.events import StartupNotSent
+from homelab_autoscaler.slot.boot.transitions import changes_for
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.lock import LockKind
-from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 
 if TYPE_CHECKING:
     from homelab_api.core import Job
@@ -53,7 +51,7 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
     if group is None:  # The readiness gate needs the Group's settings, so wait for the Group.
         return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
     for other in snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP):
-        if not is_requested_by(other, claim.uid):  # The Job of a superseded claim. See `earlier_boot`.
+        if not is_requested_by(other, claim.uid):  # The Job of a superseded claim. See `earlier_startup`.
             deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
             _stop_packets(deps, snapshot, other)
             return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
@@ -126,25 +124,9 @@ def _run_readiness_gate(
     if job is None:
         return readiness.check(deps, snapshot, claim, group, start)
     deps.power_status.record_once(snapshot, job)
-    if _has_found_unseen_boot(deps, snapshot, job):
-        boot = replace(snapshot.boot, id="", since=snapshot.now.replace(microsecond=0), manual=True)
-        patch_metadata(
-            deps.client, snapshot.slot, {"annotations": Records(boot, PowerOffCommand()).changes(snapshot.slot)}
-        )
-        return deps.after_requeue_delay(snapshot.now)
     return readiness.check(
         deps, snapshot, claim, group, replace(start, driver_exit=partial(deps.pods.driver_exit, job))
     )
-
-
-def _has_found_unseen_boot(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> bool:
-    """Return whether the Job has found the machine on, and no earlier boot of the operator can be the cause."""
-    result, boot = deps.pods.driver_exit(job), snapshot.boot
-    # After a failed pod, the Job's next pod may have found the effect of the first pod's command.
-    was_on = result is not None and result.changed_nothing and not job.status.failed
-    is_last_boot_over = boot.since is None or boot.manual or snapshot.command.succeeded
-    may_look_running = snapshot.is_running or is_outdated(snapshot.slot, snapshot.node)
-    return was_on and is_last_boot_over and not (may_look_running or boot.is_unseen or boot.has_owner)
 
 
 def _gate_start(snapshot: SlotSnapshot, claim: NodeClaim, job: Job | None) -> GateStart:
@@ -193,8 +175,8 @@ def fail_claim(ctx: TransitionContext) -> None:
 
 
 def unlock(ctx: TransitionContext) -> None:
-    """Release the lock. If no power command was sent, the same patch cancels the pending shutdown."""
-    cancelled = cancel_startup(ctx.slot, ctx.claim_uid) if ctx.end.never_ran else None
+    """Release the lock. If no power command was sent, the same patch removes the startup's record."""
+    cancelled = changes_for(ctx.slot, StartupNotSent(ctx.snapshot.now, ctx.claim_uid)) if ctx.end.never_ran else None
     ctx.deps.locks.release(ctx.slot, cancelled)
 
 

@@ -4,7 +4,7 @@ The gate runs after the startup Job, or for a machine that was already on. It wa
 and then waits until it can accept pods. Timeouts count from timestamps on API objects, so they survive a restart.
 
 If the pool's `maxNodeProvisionTime` exceeds the sum of all startup timeouts, both waits are extended by the difference.
-Otherwise a slow machine would be powered off repeatedly, long before its claim's deadline.
+Otherwise a slow machine's boot would fail long before its claim's deadline.
 
 The gate does not time out in these cases:
 
@@ -42,7 +42,6 @@ from homelab_autoscaler.lifecycle.node.patches import (
 from homelab_autoscaler.lifecycle.node.startup_taint import startup_taint_end, startup_taint_patches
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.observation.identity import foreign_namespace
-from homelab_autoscaler.lifecycle.observation.outdated import is_outdated
 from homelab_autoscaler.lifecycle.operation import rollback
 from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.lifecycle.rules.conditions import with_start_problem
@@ -50,6 +49,7 @@ from homelab_autoscaler.lifecycle.rules.overdue import can_pass_gate
 from homelab_autoscaler.lifecycle.rules.pause import cordon_pause_end, found_machine_running, timeout_start
 from homelab_autoscaler.phase import unusable_reason
 from homelab_autoscaler.runtime import get_or_none, reread
+from homelab_autoscaler.slot.boot.evidence import is_outdated
 from homelab_autoscaler.slot.lock import LockKind
 
 if TYPE_CHECKING:
@@ -325,7 +325,7 @@ def remove_own_cordon(ctx: TransitionContext) -> None:
 
 
 def fail_claim(ctx: TransitionContext) -> None:
-    """Fail the claim. The decision table then requests a shutdown."""
+    """Fail the claim."""
     claim, message = ctx.require_claim(), with_start_problem(ctx.end.message, ctx.slot)
     ctx.deps.claim_status.fail(claim, Reason.READINESS_GATE_TIMEOUT, message)
     ctx.deps.recorder.event(ctx.slot, "Warning", events.READINESS_GATE_TIMEOUT, message)

@@ -11,11 +11,13 @@ from homelab_api.conditions import Severity, find_condition, sanitize_message
 from homelab_api.meta import format_time, join_first
 from homelab_api.v2alpha1 import DisplayStatus, PowerState, SlotCondition
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
-from homelab_autoscaler.claim.sources import describe_requester
+from homelab_autoscaler.claim.sources import describe_requester, wakes_machine
 from homelab_autoscaler.claim.wording import is_failure
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.table import first_blocker
+from homelab_autoscaler.lifecycle.jobs.command import state_reporting_step
 from homelab_autoscaler.lifecycle.rules.conditions import unanswered_wake
+from homelab_autoscaler.lifecycle.status import silence
 from homelab_autoscaler.phase import (
     ClaimKind,
     Operation,
@@ -24,6 +26,7 @@ from homelab_autoscaler.phase import (
     matching_rule,
     next_event,
 )
+from homelab_autoscaler.slot.boot.record import DevicePower, State
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -75,7 +78,10 @@ def describe_status(snapshot: SlotSnapshot, conditions: Sequence[Condition], set
     if status is DisplayStatus.RECLAIMED:
         return Display(status, progress)
     is_new_attempt = snapshot.live_claim is not None and status in {DisplayStatus.STARTING, DisplayStatus.ON}
-    found = (find_condition(conditions, kind) for kind in (*_PROBLEMS, *(() if is_new_attempt else _EARLIER_FAILURES)))
+    kinds = [*_PROBLEMS, *(() if is_new_attempt else _EARLIER_FAILURES)]
+    if status is DisplayStatus.OFF and not _is_woken(snapshot):
+        kinds = [kind for kind in kinds if kind is not SlotCondition.EXHAUSTED]  # The reason names the failed boot.
+    found = (find_condition(conditions, kind) for kind in kinds)
     problems = [entry.message for entry in found if entry and SlotCondition.severity(entry) is Severity.PROBLEM]
     problems += [progress] if status is DisplayStatus.PROBLEM else []
     parts = [*problems[:1], *_describe_waits(snapshot, conditions)] or [progress]
@@ -91,15 +97,44 @@ def describe_progress(snapshot: SlotSnapshot, conditions: Sequence[Condition], s
     # The API server may reject the condition of a slot that cannot be parsed.
     if snapshot.group is None or snapshot.unsupported_spec:
         return Display(DisplayStatus.PROBLEM, snapshot.unsupported_spec or "it is not in a pool")
+    if silent := _describe_silent(snapshot):
+        return silent
     if inputs.claim_kind is ClaimKind.READY:
         return _describe_ready(snapshot, conditions)
     if inputs.claim_kind in {ClaimKind.PENDING, ClaimKind.BOOTING}:
         return _describe_startup(snapshot, conditions)
     if matching_rule(inputs).operation is Operation.SHUTDOWN_NODE:
         return _describe_shutdown(snapshot, conditions, settings)
-    # The decision table counts a node that is not Ready as off.
-    not_ready = Display(DisplayStatus.ON, _why_unusable(snapshot, conditions))
-    return not_ready if snapshot.is_running else Display(DisplayStatus.OFF, _why_off(snapshot))
+    return Display(DisplayStatus.ON, _why_unusable(snapshot, conditions))  # Its node is not Ready.
+
+
+def _describe_silent(snapshot: SlotSnapshot) -> Display | None:
+    """Return the status of a machine that does not respond, or None if its claim or its shutdown decides."""
+    boot, claim = snapshot.boot, snapshot.live_claim
+    is_confirmed_off = boot.state is State.OFF and boot.command.is_stopping and not snapshot.has_unrecorded_boot
+    if snapshot.is_running and not is_confirmed_off:
+        return None
+    if _is_woken(snapshot) and boot.has_failed_boot:
+        return Display(DisplayStatus.PROBLEM, silence.describe_failed_boot(snapshot))
+    if claim is not None and (claim.is_starting_up or wakes_machine(claim)):
+        return None if claim.is_starting_up else Display(DisplayStatus.STARTING, "it does not respond")
+    if snapshot.awaits_boot:
+        return Display(DisplayStatus.STARTING, "")
+    return None if snapshot.has_pending_shutdown else _describe_unrequested_silence(snapshot)
+
+
+def _describe_unrequested_silence(snapshot: SlotSnapshot) -> Display:
+    """Return Off only after the power device was asked."""
+    boot = snapshot.boot
+    may_be_on = boot.state is State.SILENT and boot.device in {None, DevicePower.ON}
+    is_unrecorded = boot.state is State.UP and state_reporting_step(snapshot.slot) is not None
+    if may_be_on or is_unrecorded:
+        return Display(DisplayStatus.ON, silence.describe_reported_on(snapshot))
+    return Display(DisplayStatus.OFF, _why_off(snapshot))
+
+
+def _is_woken(snapshot: SlotSnapshot) -> bool:
+    return any(entry.wakes and not entry.overruled_by for entry in snapshot.slot.status.requests)
 
 
 def describe_request(request: RequestStatus, format_end: Callable[[datetime], str] = format_time) -> str:
@@ -170,9 +205,8 @@ def _describe_shutdown(snapshot: SlotSnapshot, conditions: Sequence[Condition], 
     has_suspended_job = any(job.suspended for job in snapshot.unfinished_jobs(names.JOB_TYPE_SHUTDOWN))
     is_sent = snapshot.decision_input().shutdown_in_flight and not has_suspended_job
     if not is_sent and _is_shutdown_blocked(snapshot, conditions, settings):
-        if snapshot.is_running:
-            return Display(DisplayStatus.ON, "")
-        return Display(DisplayStatus.PROBLEM, "it does not respond, and no shutdown was confirmed")
+        is_on = snapshot.is_running or snapshot.boot.is_reported_on
+        return Display(DisplayStatus.ON if is_on else DisplayStatus.OFF, "")
     is_draining = snapshot.needs_drain and snapshot.is_running and not (is_sent or has_suspended_job)
     return Display(DisplayStatus.STOPPING, "evicting its pods" if is_draining else "shutting down")
 
@@ -193,6 +227,8 @@ def _is_shutdown_blocked(snapshot: SlotSnapshot, conditions: Sequence[Condition]
 def _why_off(snapshot: SlotSnapshot) -> str:
     """Return what is unusual about a machine that is off without a claim, or ""."""
     last = snapshot.slot.status.last_claim
+    if unusual := silence.describe_silent_off(snapshot):
+        return unusual
     if snapshot.keep_off or any(entry.overruled_by for entry in snapshot.slot.status.requests):
         return ""
     if snapshot.power_cut:

@@ -13,7 +13,7 @@ from homelab_api.core import Job
 from homelab_api.v2alpha1 import Group, Node, Reason, SlotPhase
 from homelab_api.v2alpha1.energy import MAX_MANAGER_OUTAGES, EnergyState, ManagerOutage
 from homelab_api.v2alpha1.probe import ProbeState
-from homelab_autoscaler.energy.accounting import claim_energy, manager_outages, pool_tariff, power_unknown_since
+from homelab_autoscaler.energy.accounting import claim_energy, manager_outages, pool_tariff
 from homelab_autoscaler.energy.record import EnergyObservation
 from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start
 from homelab_autoscaler.lifecycle.observation.snapshot import job_ended_at
@@ -121,13 +121,12 @@ def _energy_state(snapshot: SlotSnapshot) -> EnergyState:
         return EnergyState.UNKNOWN  # The owner controls the power.
     if phase not in {SlotPhase.OFF, SlotPhase.PENDING}:
         return EnergyState.ON
-    started_claims = (claim for claim in snapshot.claims if claim.committed and claim.status.power_requested_at)
-    if phase is SlotPhase.PENDING and (snapshot.is_running or any(map(snapshot.claim_needs_shutdown, started_claims))):
+    if phase is SlotPhase.PENDING and (snapshot.is_running or snapshot.awaits_boot):
         return EnergyState.ON  # The new claim is still pending, but the machine is or may be on from earlier.
     probe = snapshot.slot.status.probe
-    if power_unknown_since(snapshot.slot) or (probe and probe.state is ProbeState.NOT_ALLOWED):
+    if snapshot.boot.is_reported_on or (probe and probe.state is ProbeState.NOT_ALLOWED):
         return EnergyState.UNKNOWN
-    if _last_end_reason(snapshot) is Reason.ABANDONED and not snapshot.shutdown_succeeded_since_boot:
+    if _last_end_reason(snapshot) is Reason.ABANDONED and not snapshot.boot.is_shut_down:
         return EnergyState.UNKNOWN  # A user gave up on the shutdown, so the machine may still be on.
     return EnergyState.OFF
 

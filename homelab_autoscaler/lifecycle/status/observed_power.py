@@ -10,10 +10,10 @@ from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import sanitize_message
-from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason, SlotCondition
+from homelab_api.v2alpha1 import PowerState
 from homelab_api.v2alpha1.probe import ProbeState
-from homelab_autoscaler.lifecycle.rules import missing_kubelet
 from homelab_autoscaler.phase.observation import Heartbeat
+from homelab_autoscaler.slot.boot import Boot
 
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode
@@ -77,18 +77,14 @@ def power_from_snapshot(snapshot: SlotSnapshot) -> KnownPower:
         status = snapshot.slot.status.probe
         if status is None or status.state is ProbeState.NOT_ALLOWED:
             return KnownPower.UNKNOWN
-        return (
-            KnownPower.NO_RESPONSE
-            if snapshot.owning_claim or missing_kubelet.is_reported(snapshot.slot)
-            else KnownPower.OFF
-        )
-    from_node = power_from_node(snapshot.node, powered_off=_is_known_off(snapshot))
+        return KnownPower.NO_RESPONSE if snapshot.owning_claim or snapshot.boot.is_reported_on else KnownPower.OFF
+    from_node = power_from_node(snapshot.node, powered_off=is_known_off(snapshot.slot))
     # The kubelet is not running, so Ready=False is only the last status that it reported before it stopped.
     has_stale_status = from_node is KnownPower.NOT_READY
     # Here, UNKNOWN means that the Node has no Ready condition.
     stopped_without_status = from_node is KnownPower.UNKNOWN and snapshot.heartbeat is Heartbeat.STOPPED
     if has_stale_status or stopped_without_status:
-        return KnownPower.OFF if _is_known_off(snapshot) else KnownPower.NO_HEARTBEAT
+        return KnownPower.OFF if is_known_off(snapshot.slot) else KnownPower.NO_HEARTBEAT
     return from_node
 
 
@@ -143,23 +139,7 @@ def stable_message(message: str, previous: str) -> str:
     return previous if _NUMBERS_WITH_UNITS.sub("#", message) == _NUMBERS_WITH_UNITS.sub("#", previous) else message
 
 
-def last_claim_powered_off(slot: Node) -> bool:
-    """Return whether the slot's last claim completed with the machine confirmed off."""
-    last_claim = slot.status.last_claim
-    power_unknown = any(
-        entry.type == SlotCondition.POWER_UNKNOWN and entry.status == "True" for entry in slot.status.conditions
-    )
-    completed_without_abandon = (
-        last_claim is not None
-        and last_claim.phase is ClaimPhase.COMPLETED
-        and last_claim.reason is not Reason.ABANDONED
-    )
-    return completed_without_abandon and not power_unknown
-
-
-def _is_known_off(snapshot: SlotSnapshot) -> bool:
-    """Return whether a successful shutdown Job or, on an unclaimed slot, the last claim shows the machine is off."""
-    if snapshot.shutdown_succeeded_since_boot:
-        return True
-    may_be_on = snapshot.activity.recently_used or snapshot.command.error
-    return snapshot.owning_claim is None and not may_be_on and last_claim_powered_off(snapshot.slot)
+def is_known_off(slot: Node) -> bool:
+    """Return whether a shutdown Job has powered the machine off, and nothing has shown it on since."""
+    boot = Boot.read(slot)
+    return boot.is_shut_down and not boot.is_reported_on

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import Severity, new_condition
 from homelab_api.v2alpha1 import PowerState, SlotCondition
-from homelab_autoscaler.lifecycle.rules.missing_kubelet import PROBE_FAILED
+from homelab_autoscaler.lifecycle.rules.left_on import is_left_on
 from homelab_autoscaler.lifecycle.rules.pause import unusable_node_wait
-from homelab_autoscaler.lifecycle.rules.standalone import is_left_on
+from homelab_autoscaler.lifecycle.rules.silence import PROBE_FAILED
 from homelab_autoscaler.phase import ClaimKind, RuleName, matching_rule
 
 if TYPE_CHECKING:
@@ -50,7 +50,7 @@ def is_in_intended_state(snapshot: SlotSnapshot) -> bool:
     if snapshot.power is PowerState.ON and (unusable_node_wait(snapshot) or snapshot.return_grace_until):
         return True
     record = snapshot.stored_requests
-    if snapshot.power is PowerState.OFF and (record.on or record.scripts) and not snapshot.is_kept_from_pods:
+    if snapshot.power is PowerState.OFF and record.is_requested_by_user and not snapshot.is_kept_from_pods:
         return False
     is_settled = matching_rule(snapshot.decision_input()).name in _SETTLED_RULES
     return is_settled or (snapshot.owning_claim is None and is_left_on(snapshot))
@@ -62,9 +62,6 @@ def ready_condition(snapshot: SlotSnapshot, conditions: Sequence[Condition], mes
     problems = [entry for entry in conditions if SlotCondition.severity(entry) is Severity.PROBLEM]
     # A missing reclaim agent never explains why a machine is not in its intended state.
     problems = [entry for entry in problems if entry.type != SlotCondition.AGENT_NOT_READY]
-    if snapshot.owning_claim is not None and snapshot.owning_claim.wants_machine:
-        # Neither does a pending shutdown of a requested machine. It appears during a boot if the claim cache lags.
-        problems = [entry for entry in problems if entry.type != SlotCondition.SHUTDOWN_PENDING]
     if cause := next((entry for entry in problems if not is_as_intended or entry.type in _STATE_UNCERTAIN), None):
         return new_condition(SlotCondition.READY, False, cause.type, message)
     if is_as_intended:

@@ -64,7 +64,7 @@ _OBSTACLE_REASONS: Final = {
     ObstacleKind.EXHAUSTED: MachineReason.EXHAUSTED,
 }
 """The condition reason for each obstacle to claiming a slot. All other obstacles are reported as SlotBusy."""
-_IGNORED_WHILE_ON: Final = frozenset({ObstacleKind.ON, ObstacleKind.SHUTDOWN_PENDING})
+_IGNORED_WHILE_ON: Final = frozenset({ObstacleKind.ON})
 """Obstacles that a schedule ignores while the machine is on, because the machine then needs no boot."""
 
 

@@ -14,7 +14,7 @@ from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.table import first_blocker
 from homelab_autoscaler.lifecycle.rules.activity import CHECKING
-from homelab_autoscaler.lifecycle.rules.standalone import why_left_on
+from homelab_autoscaler.lifecycle.rules.left_on import why_left_on
 from homelab_autoscaler.phase import matching_rule, next_event
 from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.slot.lock import read_lock

@@ -28,8 +28,8 @@ from homelab_autoscaler.lifecycle.drain.policy import (
 )
 from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon
 from homelab_autoscaler.lifecycle.rules import activity
+from homelab_autoscaler.lifecycle.rules.left_on import why_left_on
 from homelab_autoscaler.lifecycle.rules.pause import cordon_pause_end
-from homelab_autoscaler.lifecycle.rules.standalone import why_left_on
 from homelab_autoscaler.lifecycle.startup.monitor import fails_at
 from homelab_autoscaler.lifecycle.status.display_status import describe_progress
 from homelab_autoscaler.phase import has_lasting_cordon
@@ -121,7 +121,7 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
         return f"The operator does not power it on or off until {end}."
     if snapshot.freeze is not None:
         return "The machine is not powered on or off until the freeze ends."
-    if snapshot.boot.is_owners and snapshot.is_running and not snapshot.live_claim:
+    if snapshot.boot.is_reclaim_due and snapshot.is_running and not snapshot.live_claim:
         return "Its owner powered it on, so the operator drains it, reclaims it for its owner and leaves it on."
     if activity.reported_wait(snapshot.slot):
         return "The operator keeps running its activity check, and powers it off when it is idle and not requested."
@@ -189,7 +189,7 @@ def _deadlines(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings
         yield Deadline(deadline, "The boot fails if the machine is not ready by then.")
     drain_spec, drain_start = effective_drain_spec(snapshot), current_drain_start(snapshot)
     is_draining = status is DisplayStatus.STOPPING and not snapshot.decision_input().shutdown_in_flight
-    if is_draining and drain_start and not snapshot.boot.is_owners:
+    if is_draining and drain_start and not snapshot.boot.is_reclaim_due:
         field = "drain.timeout of the pool" if claim_drain_timeout(snapshot) is None else "drainTimeout of the claim"
         if shed_drain_timeout(snapshot) is not None:
             field = "ups.drainTimeout of the pool"

@@ -6,7 +6,7 @@ from virtual.queries import is_off_and_idle
 from virtual.request_hooks import RequestHook, is_job_creation
 
 from homelab_autoscaler.runtime import Request
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot import Boot
 
 pytestmark = pytest.mark.faults
 

@@ -10,7 +10,7 @@ from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot import Boot
 
 pytestmark = pytest.mark.faults
 

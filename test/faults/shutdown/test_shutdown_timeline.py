@@ -15,9 +15,9 @@ from homelab_api import names
 from homelab_api.core import CoreNode, PersistentVolumeClaim, Pod, VolumeAttachment
 from homelab_api.v2alpha1 import Group, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.power_off_command import PowerOffCommand
+from homelab_autoscaler.slot.boot.record import PowerOffCommand
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 pytestmark = pytest.mark.faults
@@ -297,8 +297,8 @@ class TestJob:
         run_to(cluster, 15)
         ((_, message),) = events(cluster, "ShutdownJobTimeout")
         assert "ImagePullBackOff" in message
-        assert "ImagePullBackOff" in PowerOffCommand.read(cluster.slot()).error
-        assert not PowerOffCommand.read(cluster.slot()).may_take_effect, "no container ran"
+        assert "ImagePullBackOff" in Boot.read(cluster.slot()).command.error
+        assert not Boot.read(cluster.slot()).command.may_take_effect, "no container ran"
 
     @pytest.mark.slow
     def test_job_that_timed_out_while_the_manager_was_down_is_deleted_after_the_restart(self, cluster):

@@ -11,9 +11,9 @@ from homelab_api.core import Job
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, SlotCondition
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.paused_timers import PausedTimers
-from homelab_autoscaler.slot.power_off_command import PowerOffCommand
+from homelab_autoscaler.slot.boot.record import PowerOffCommand
 from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_autoscaler.slot.probe_record import ProbeRecord
 from homelab_autoscaler.slot.record import operator_only_annotations, record_types

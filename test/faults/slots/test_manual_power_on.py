@@ -12,7 +12,8 @@ from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.power_off_command import PowerOffCommand
+from homelab_autoscaler.slot.boot import Boot
+from homelab_autoscaler.slot.boot.record import PowerOffCommand
 from kube_sandbox.cluster.timings import Timings
 from kube_sandbox.kubelet.node_agent import KubeletTimings
 
@@ -243,7 +244,7 @@ def test_reboot_and_network_outage_neither_end_nor_extend_the_time_after_a_manua
 def test_lost_command_record_opens_no_node_that_is_about_to_power_off(cluster):
     cluster.add_machine(boot_seconds=3, stop_seconds=200, announce_shutdown=False)
     cluster.delete_claim(cluster.claim_and_wait_until_ready())
-    cluster.until("the command", lambda: PowerOffCommand.read(cluster.slot()).succeeded)
+    cluster.until("the command", lambda: Boot.read(cluster.slot()).command.succeeded)
     cluster.annotate(cluster.slot(), {PowerOffCommand.annotation: None})
     modes.set_on(Actor(cluster.client, cluster.clock), cluster.slot(), None)
     while cluster.power() == "stopping":

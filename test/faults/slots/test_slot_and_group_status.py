@@ -12,8 +12,8 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node, SlotPhase
 from homelab_autoscaler.runtime import MergePatch, Result
-from homelab_autoscaler.slot.boot_record import Boot
-from homelab_autoscaler.slot.power_off_command import PowerOffCommand
+from homelab_autoscaler.slot.boot import Boot
+from homelab_autoscaler.slot.boot.record import PowerOffCommand
 from homelab_autoscaler.slot.remembered_node import RememberedNode
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 from kube_sandbox.apiserver import Fault

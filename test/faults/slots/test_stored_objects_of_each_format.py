@@ -15,9 +15,9 @@ from homelab_autoscaler.formats.conversions import convert_group, convert_machin
 from homelab_autoscaler.formats.stored import StoredMachine, annotations_of
 from homelab_autoscaler.formats.version import FORMAT, is_current
 from homelab_autoscaler.runtime import ForbiddenError
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.device_conflicts import find_former_conflict
-from homelab_autoscaler.slot.power_off_command import PowerOffCommand
+from homelab_autoscaler.slot.boot.record import PowerOffCommand
 from homelab_autoscaler.slot.power_test import has_passed_test
 from homelab_autoscaler.slot.record import record_types
 from homelab_autoscaler.slot.remembered_node import RememberedNode, StorageReason
@@ -123,8 +123,8 @@ def test_boots_and_shutdowns_continue_where_they_were(recording):
     assert booting.startup_until > recording.now
     assert (kept.manual, kept.id) == (True, recording.old["keep-for"].node["status"]["nodeInfo"]["bootID"])
     assert ShutdownProgress.read(recording.slot("draining")).drain_started_at < recording.now
-    assert not PowerOffCommand.read(recording.slot("draining")).may_take_effect
-    assert PowerOffCommand.read(recording.slot("shutdown-sent")).succeeded
+    assert not Boot.read(recording.slot("draining")).command.may_take_effect
+    assert Boot.read(recording.slot("shutdown-sent")).command.succeeded
 
 
 def test_removed_fields_of_format_1_keep_their_effect():

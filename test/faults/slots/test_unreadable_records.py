@@ -10,7 +10,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import DisplayStatus, Group, Node, SlotCondition
 from homelab_autoscaler.formats.version import FORMAT
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.record import record_types
 from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress

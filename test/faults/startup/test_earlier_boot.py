@@ -9,7 +9,7 @@ from homelab_api.core import Job
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot import Boot
 
 pytestmark = pytest.mark.faults
 

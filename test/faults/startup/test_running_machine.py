@@ -9,10 +9,10 @@ from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.lock import read_lock
-from homelab_autoscaler.slot.power_off_command import PowerOffCommand
+from homelab_autoscaler.slot.boot.record import PowerOffCommand
 
 STARTUP_TAINT = {"key": "example.com/starting", "effect": "NoSchedule"}
 PAST_ALL_TIMEOUTS = 1500
@@ -236,7 +236,7 @@ def test_claim_keeps_waiting_when_pending_shutdown_is_removed(cluster):
 def test_new_slot_waits_for_the_power_off_that_a_deleted_slot_may_have_sent(cluster):
     cluster.add_machine(boot_seconds=5, power_off="lie")
     cluster.delete_claim(cluster.claim_and_wait_until_ready())
-    cluster.until("sent", lambda: PowerOffCommand.read(cluster.slot()).succeeded)
+    cluster.until("sent", lambda: Boot.read(cluster.slot()).command.succeeded)
     cluster.client.delete(Node, "m", "lab")
     cluster.until("deleted", lambda: cluster.slot() is None)
     cluster.client.create_json(Node, cluster.slot_body("m"), "lab")

@@ -71,8 +71,8 @@ class PoolClient:
         self.client.close()
 
     def create_group(self, **spec) -> None:
-        """Create the Group. Unless `spec` sets it, the Group adopts no machines."""
-        spec = {"adoptRunningMachines": False, **spec}
+        """Create the Group. Unless `spec` says otherwise, only requests keep a machine on."""
+        spec = {"adoptRunningMachines": False, "manualPowerOn": {"keepFor": "1ms"}, **spec}
         body = {"metadata": {"name": "pool", "namespace": self.namespace}, "spec": spec}
         self.client.create_json(Group, body, self.namespace)
 

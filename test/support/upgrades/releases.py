@@ -14,7 +14,7 @@ from installed.cluster import ROOT
 if TYPE_CHECKING:
     from pathlib import Path
 
-COMMITS: Final = {1: "9f1a7b89", 2: "16ff4190"}
+COMMITS: Final = {1: "9f1a7b89", 2: "16ff4190", 3: "4f4d4576"}
 """The last commit that wrote each earlier format."""
 CURRENT_FORMAT: Final = max(COMMITS) + 1
 _CHART: Final = "charts/homelab-autoscaler"

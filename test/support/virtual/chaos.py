@@ -19,7 +19,7 @@ from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import ApiError, MergePatch
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 from homelab_autoscaler.slot.unreadable import why_unreadable
 

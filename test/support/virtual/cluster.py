@@ -362,11 +362,11 @@ class VirtualCluster:
         return self.time.monotonic()
 
     def apply_group(self, name: str = "pool", **spec: Any) -> None:
-        """Patch a Group's spec, or create the Group. Unless `spec` sets it, a new Group adopts no machines."""
+        """Patch a Group's spec, or create the Group. Unless `spec` says otherwise, only requests keep a machine on."""
         with contextlib.suppress(NotFoundError):
             self.client.patch(Group, name, NAMESPACE, MergePatch({"spec": spec}))
             return
-        spec = {"adoptRunningMachines": False, **spec}
+        spec = {"adoptRunningMachines": False, "manualPowerOn": {"keepFor": "1ms"}, **spec}
         self.client.create_json(Group, {"metadata": {"name": name, "namespace": NAMESPACE}, "spec": spec}, NAMESPACE)
 
     def slot_body(self, name: str, group: str = "pool", **spec: Any) -> JsonObject:

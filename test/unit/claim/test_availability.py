@@ -1,7 +1,7 @@
 """Reasons why a slot cannot be claimed."""
 
 from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKind, find_obstacles
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.power_test import PowerTest
 
 

@@ -8,10 +8,9 @@ from harness.builders import NOW, Builders, timestamp_at
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.lifecycle.observation.boot import current_records, node_marker, with_startup
 from homelab_autoscaler.settings import Settings
-from homelab_autoscaler.slot.boot_record import Boot
-from homelab_autoscaler.slot.power_off_command import Outcome, PowerOffCommand
+from homelab_autoscaler.slot.boot import Boot
+from homelab_autoscaler.slot.boot.record import Outcome, PowerOffCommand
 from homelab_autoscaler.slot.requests import Off, StoredRequests
 
 make = Builders()
@@ -204,4 +203,4 @@ def test_owner_keeps_a_boot_although_the_claim_of_the_previous_boot_completes_af
     boot = Boot(id="new", since=make.at(0), manual=True, has_owner=True)
     claim = make.claim(phase="completed", committed=True, deleting=True, finishedAt=timestamp_at(1))
     off = StoredRequests(off=Off(set_at=make.at(-60)))
-    assert records(boot, off, claim=claim, node=node("new"), at=2).boot.is_owners
+    assert records(boot, off, claim=claim, node=node("new"), at=2).boot.is_reclaim_due

@@ -12,8 +12,8 @@ from homelab_autoscaler.lifecycle.status.display_status import describe_status
 from homelab_autoscaler.lifecycle.status.observed_power import KnownPower
 from homelab_autoscaler.phase.decision_table import RULES
 from homelab_autoscaler.phase.observation import Heartbeat
-from homelab_autoscaler.slot.boot_record import Boot
-from homelab_autoscaler.slot.power_off_command import Outcome, PowerOffCommand
+from homelab_autoscaler.slot.boot import Boot
+from homelab_autoscaler.slot.boot.record import Outcome, PowerOffCommand
 from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 COMPLETED_CLAIM = {"name": "c", "uid": "u", "phase": "completed", "reason": "NodeDeleted"}
@@ -186,6 +186,6 @@ def test_kubelet_reason_and_message_are_truncated(make):
 
 @pytest.mark.parametrize(("condition_type", "status"), [("PowerUnknown", "False"), ("Usable", "True")])
 def test_other_conditions_do_not_put_a_completed_shutdown_in_doubt(make, condition_type, status):
-    assert observed_power.last_claim_powered_off(
+    assert observed_power.is_known_off(
         make.slot(status={"lastClaim": COMPLETED_CLAIM, "conditions": [{"type": condition_type, "status": status}]})
     )

@@ -31,8 +31,8 @@ from homelab_autoscaler.phase import (
 )
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.settings import Settings
-from homelab_autoscaler.slot.boot_record import Boot
-from homelab_autoscaler.slot.power_off_command import Failure, Outcome, PowerOffCommand
+from homelab_autoscaler.slot.boot import Boot
+from homelab_autoscaler.slot.boot.record import Failure, Outcome, PowerOffCommand
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 CLAIM_UID = "uid-worker-01-7f4b9c00"

@@ -18,8 +18,8 @@ from homelab_autoscaler.runtime.errors import (
     TransportError,
     UnavailableError,
 )
-from homelab_autoscaler.slot.boot_record import Boot
-from homelab_autoscaler.slot.power_off_command import Outcome, PowerOffCommand
+from homelab_autoscaler.slot.boot import Boot
+from homelab_autoscaler.slot.boot.record import Outcome, PowerOffCommand
 from homelab_autoscaler.slot.requests import Off, StoredRequests
 
 

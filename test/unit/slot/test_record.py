@@ -11,7 +11,7 @@ from pydantic.alias_generators import to_camel
 import homelab_autoscaler
 from homelab_api import names
 from homelab_api.v2alpha1 import Group, NodeClaim
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.record import record_types
 from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.slot.unreadable import why_unreadable

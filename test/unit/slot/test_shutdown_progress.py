@@ -5,7 +5,7 @@ from datetime import timedelta
 import pytest
 
 from homelab_autoscaler.settings import Settings
-from homelab_autoscaler.slot.power_off_command import Failure, Outcome
+from homelab_autoscaler.slot.boot.record import Failure, Outcome
 from homelab_autoscaler.slot.shutdown_progress import (
     ShutdownProgress,
     next_attempt_or_retry_at,

@@ -19,7 +19,7 @@ from harness.monitors.base import (
 from harness.monitors.ground_truth import node_of, node_ready
 from harness.monitors.power import is_abandoned, is_deleted
 from harness.record import ObjectChange, PowerChange, PowerCommand
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot import Boot
 from homelab_simulation.machines.machine import MANUAL_SENDER
 
 if TYPE_CHECKING:

@@ -16,7 +16,7 @@ from harness.record import ObjectChange, RecordEntry
 from homelab_api import names
 from homelab_api.v2alpha1.demand import WakeFor
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, current_sources
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 from kube_sandbox.apimachinery import objects
@@ -305,7 +305,7 @@ class _OptInScenario(_Scenario):
         return is_off or self.homelab.node_reclaim(machine) is not None or self._is_on_for_owner(machine)
 
     def _is_on_for_owner(self, machine: Machine) -> bool:
-        return Boot.read(self._cluster.slot(machine.name)).is_owners
+        return Boot.read(self._cluster.slot(machine.name)).is_reclaim_due
 
     def _is_as_requested(self, machine: Machine) -> bool:
         homelab, claim = self.homelab, self.homelab.active_claim(machine)

@@ -5,7 +5,7 @@ import pytest
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.cli.output.status_table import powered_on_machines
-from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 GROUP = Group.from_json({"metadata": {"name": "rack"}, "spec": {}})

@@ -1,18 +1,12 @@
-"""Runs the steps of the slot controller, and merges their results."""
+"""The result of every step of the slot controller."""
 
-from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.lifecycle.monitor import needs_monitor
-from homelab_autoscaler.runtime import ApiError
-
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
     from datetime import datetime
 
     from homelab_api.meta import Condition
-    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
@@ -51,38 +45,3 @@ STOP: Final = StepResult(stop=True)
 def stop_and_requeue(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
     """Skip the remaining steps and reconcile again shortly. Use this after a write has made the snapshot outdated."""
     return StepResult(requeue_at=deps.after_requeue_delay(snapshot.now), stop=True)
-
-
-class Steps:
-    """One reconcile of a slot. `result` has the merged results of the steps so far."""
-
-    def __init__(self, deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:
-        self._deps, self.snapshot, self.result = deps, snapshot, CONTINUE
-
-    def run(
-        self, *steps: Callable[[ControllerDependencies, SlotSnapshot], StepResult | datetime | bool | None]
-    ) -> bool:
-        """Run the steps until one stops, and return whether one did.
-
-        A step can return a requeue time, or True for `stop_and_requeue`.
-        """
-        for step in steps:
-            outcome = step(self._deps, self.snapshot)
-            if not isinstance(outcome, StepResult):
-                outcome = (
-                    stop_and_requeue(self._deps, self.snapshot) if outcome is True else StepResult(outcome or None)
-                )
-            self.result |= outcome
-            if outcome.stop:
-                return True
-        return False
-
-    @contextmanager
-    def ignoring_denials(self) -> Iterator[None]:
-        """End the block if the API server keeps denying a request. `ErrorReporter` reports the denial."""
-        try:
-            yield
-        except ApiError as error:
-            if not error.is_persistent:
-                raise
-            self.result |= StepResult(monitor=needs_monitor(self.snapshot))

@@ -1,0 +1,51 @@
+"""For how long a boot keeps its machine on. See docs/design/boots.md. Nothing here writes."""
+
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.v2alpha1 import WakeOnDemand
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
+
+_DEFAULT_KEEP_FOR: Final = timedelta(hours=2)
+_RESTART_WAITS: Final = tuple(timedelta(hours=hours) for hours in (0, 0, 1, 2, 4, 8, 16, 24))
+"""By the number of restarts in a row."""
+
+
+def keep_for(snapshot: SlotSnapshot) -> timedelta:
+    """Return the pool's `manualPowerOn.keepFor`, or its default for this machine."""
+    setting = snapshot.group.spec.manual_power_on if snapshot.group else None
+    if setting is not None and setting.keep_for is not None:
+        return setting.keep_for
+    return _idle_timeout(snapshot) if snapshot.slot.spec.activity_check else _DEFAULT_KEEP_FOR
+
+
+def kept_until(snapshot: SlotSnapshot) -> datetime | None:
+    """Return the end of the request that follows an outside boot or `wake`, or None if there is none now."""
+    return _end_if_ahead(snapshot, snapshot.boot.kept_since, keep_for(snapshot))
+
+
+def grace_until(snapshot: SlotSnapshot) -> datetime | None:
+    """Return until when a person has time to begin to use the machine after its boot, or None."""
+    applies = snapshot.boot.has_grace and snapshot.slot.spec.activity_check is not None
+    return _end_if_ahead(snapshot, snapshot.boot.since, _idle_timeout(snapshot)) if applies else None
+
+
+def restart_wait_until(snapshot: SlotSnapshot) -> datetime | None:
+    """Return until when a machine stays on that keeps booting after its shutdowns, or None."""
+    boot = snapshot.boot
+    wait = _RESTART_WAITS[min(boot.restarts, len(_RESTART_WAITS) - 1)]
+    return _end_if_ahead(snapshot, boot.since, wait) if boot.has_grace and wait else None
+
+
+def _idle_timeout(snapshot: SlotSnapshot) -> timedelta:
+    setting = snapshot.group.spec.wake_on_demand if snapshot.group else None
+    return (setting or WakeOnDemand()).idle_timeout
+
+
+def _end_if_ahead(snapshot: SlotSnapshot, start: datetime | None, duration: timedelta) -> datetime | None:
+    end = (start + duration).replace(microsecond=0) if start else None
+    return end if end and snapshot.now < end else None
