@@ -140,7 +140,7 @@ homeAssistant:
   # Optional Secret with the broker's `username`, `password` and `ca.crt`. Create it in the operator's namespace.
   secretName: homelab-autoscaler-mqtt
   controls:
-    # Offer the control Mode with the options on and auto, and Wake for.
+    # Offer the controls Wake, Wake for, and Mode with on and auto.
     mode: true
     # Let that control also set and replace the mode off.
     modeOff: false

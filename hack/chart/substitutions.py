@@ -60,10 +60,11 @@ _BRIDGE_ROLES = {
 """The condition for each optional role of the Home Assistant bridge."""
 _BRIDGE_FLAGS = {
     3: ("--control=mode", "mode"),
-    4: ("--control=wake-for", "mode"),
-    9: ("--control=freeze", "freeze"),
-    10: ("--mode-off", "mode-off"),
-    11: ("--control=reclaim", "reclaim"),
+    4: ("--control=wake", "mode"),
+    5: ("--control=wake-for", "mode"),
+    10: ("--control=freeze", "freeze"),
+    11: ("--mode-off", "mode-off"),
+    12: ("--control=reclaim", "reclaim"),
 }
 """Each optional flag and the role that it needs, by its position in the Deployment's arguments."""
 _RBAC_KINDS = ("Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding")
@@ -149,8 +150,8 @@ SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
             f"{_CONTAINER} args {index}": InAction(f"if {_BRIDGE_ROLES[role]}", flag)
             for index, (flag, role) in _BRIDGE_FLAGS.items()
         },
-        f"{_CONTAINER} args 5": "--freeze-duration={{ .Values.homeAssistant.freezeDuration }}",
-        f"{_CONTAINER} args 6": "--discovery-prefix={{ .Values.homeAssistant.discoveryPrefix }}",
+        f"{_CONTAINER} args 6": "--freeze-duration={{ .Values.homeAssistant.freezeDuration }}",
+        f"{_CONTAINER} args 7": "--discovery-prefix={{ .Values.homeAssistant.discoveryPrefix }}",
         f"{_CONTAINER} args ++": InAction("with .Values.homeAssistant.clusterName", "--cluster-name={{ . }}"),
         **_workload_substitutions("homeAssistant."),
         f"{_POD} priorityClassName": InAction("with .Values.homeAssistant.priorityClassName", Inline(". | quote")),

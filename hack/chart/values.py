@@ -210,9 +210,7 @@ VALUES = (
         "Optional Secret with the broker's `username`, `password` and `ca.crt`. Create it in the operator's namespace.",
         {"pattern": "^[-.a-z0-9]+$"},
     ),
-    ChartValue(
-        "homeAssistant.controls.mode", True, "Offer the control Mode with the options on and auto, and Wake for."
-    ),
+    ChartValue("homeAssistant.controls.mode", True, "Offer the controls Wake, Wake for, and Mode with on and auto."),
     ChartValue("homeAssistant.controls.modeOff", False, "Let that control also set and replace the mode off."),
     ChartValue(
         "homeAssistant.controls.reclaim",

@@ -23,6 +23,7 @@ class Action(StrEnum):
     ON = "on"
     OFF = "off"
     AUTO = "auto"
+    WAKE = "wake"
     RECLAIM = "reclaim"
     RETURN = "return"
     EXTEND = "extend"
@@ -46,6 +47,7 @@ class Access:
 _WRITES: Final[dict[Action, tuple[type[KubeObject], tuple[str, ...]]]] = {
     Action.ON: (Node, ("patch",)),
     Action.AUTO: (Node, ("patch",)),
+    Action.WAKE: (Node, ("patch",)),
     # Admission policies check the custom verbs "keep-off" and "reclaim".
     Action.OFF: (Node, ("patch", "keep-off")),
     Action.RECLAIM: (NodeReclaim, ("create", "reclaim")),

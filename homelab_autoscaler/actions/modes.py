@@ -1,4 +1,4 @@
-"""Changes the mode of a machine: on, off or auto. The operator creates and releases the claims."""
+"""Wakes a machine, or changes its mode to on, off or auto. The operator creates and releases the claims."""
 
 from contextlib import suppress
 from dataclasses import replace
@@ -11,7 +11,12 @@ from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, Node, SlotPhase
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.actions.freezes import frozen_pool_warning
-from homelab_autoscaler.actions.lookup import find_closed_schedule, find_pool, unreconciled_slots_warning
+from homelab_autoscaler.actions.lookup import (
+    find_closed_schedule,
+    find_pool,
+    list_slot_schedules,
+    unreconciled_slots_warning,
+)
 from homelab_autoscaler.actions.pool_modes import check_pool_may_set, pool_setting
 from homelab_autoscaler.actions.reclaims import find_reclaim
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
@@ -23,6 +28,7 @@ from homelab_autoscaler.claim.sources import (
     SCHEDULE,
     SCRIPT,
     SOURCES,
+    WAKE,
     WAKE_ON_DEMAND,
 )
 from homelab_autoscaler.claim.stored_requests import current_requests
@@ -35,6 +41,7 @@ from homelab_autoscaler.runtime import ConflictError, patch_metadata
 from homelab_autoscaler.saved.marker import is_restored
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.power_cut import find_power_cut, why_claim_rejected
+from homelab_autoscaler.slot.reclaim_request import is_reclaimable
 from homelab_autoscaler.slot.requests import (
     ENDED_SCRIPTS,
     MAX_SCRIPTS,
@@ -43,6 +50,8 @@ from homelab_autoscaler.slot.requests import (
     Off,
     On,
     StoredRequests,
+    Wake,
+    current_mode,
     why_kept_off,
 )
 from homelab_autoscaler.slot.unreadable import why_unreadable
@@ -122,11 +131,56 @@ def wake_until(actor: Actor, slot: Node, until: datetime) -> Outcome:
     """
 
     def longest(current: Node, record: StoredRequests) -> On:
-        if obstacle := why_kept_off(current, actor.clock.now()) or why_unreadable(current, StoredRequests):
+        if obstacle := why_wake_refused(current, actor.clock.now()):
             raise ActionError(obstacle)
         return record.on if record.on and not record.on.is_over(until) else On(until, actor.recorded_name)
 
     return _set_on(actor, slot, longest)
+
+
+def wake(actor: Actor, slot: Node) -> Outcome:
+    """Request the machine until it responds, which has the effect of its power button. The mode does not change.
+
+    Raises:
+        ActionError: As for `wake_until`.
+    """
+    check_may_power_on(actor, slot)
+    has_owner = is_reclaimable(slot, list_slot_schedules(actor.client, slot))
+    now = actor.clock.now().replace(microsecond=0)
+
+    def store(current: Node, record: StoredRequests) -> StoredRequests:
+        if obstacle := why_wake_refused(current, actor.clock.now()):
+            raise ActionError(obstacle)
+        return with_retry(current, replace(record, wake=Wake(now, actor.recorded_name)))
+
+    written = change_requests(actor, slot, store).slot
+    outcome = Outcome(written=written)
+    _warn_about_power_on(actor, outcome, written)
+    if outcome.warnings:
+        outcome.messages.append(f"the request to wake {slot.name} is stored, and expires after one boot window")
+        return outcome
+    mode, _ = current_mode(written, now)
+    outcome.messages.append(f"{_describe_power_on(slot)}. Its mode stays {mode}")
+    if has_owner or mode is Mode.AUTO:
+        outcome.messages.append(_describe_after_wake(slot, has_owner=has_owner))
+    return outcome
+
+
+def why_wake_refused(slot: Node, now: datetime) -> str:
+    """Return the error and its fix if the slot's stored requests forbid a wake, or ""."""
+    return why_kept_off(slot, now) or why_unreadable(slot, StoredRequests)
+
+
+def _describe_after_wake(slot: Node, *, has_owner: bool) -> str:
+    is_on = slot.status.display_status is DisplayStatus.ON
+    if has_owner and is_on:
+        return f"{slot.name} is already on, so it is not reclaimed for its owner"
+    if has_owner:
+        return f"if {slot.name} boots and nothing else requests it, it is reclaimed for its owner"
+    if reason := why_stays_on(slot, by_user=False):
+        return f"{slot.name} is then left on, because {reason}"
+    kept = f"{slot.name} is kept on as after a press of its power button (manualPowerOn.keepFor)"
+    return kept if is_on else f"if nothing else requests it, {kept}"
 
 
 def _set_on(actor: Actor, slot: Node, choose: Callable[[Node, StoredRequests], On]) -> Outcome:
@@ -140,16 +194,26 @@ def _set_on(actor: Actor, slot: Node, choose: Callable[[Node, StoredRequests], O
     )
     until = change.after.on.until if change.after.on else None
     outcome = _report(actor, change, f"on {_describe_end(actor, until)}")
-    outcome.warn(_operator_warning(actor, change.slot, until) or _power_cut_warning(actor, slot))
+    _warn_about_power_on(actor, outcome, change.slot, until)
+    if not outcome.warnings:
+        outcome.messages.append(_describe_power_on(slot))
+    return outcome
+
+
+def _warn_about_power_on(actor: Actor, outcome: Outcome, slot: Node, until: datetime | None = None) -> None:
+    """Add the reasons why a stored request does not power the machine on now."""
+    outcome.warn(_operator_warning(actor, slot, until) or _power_cut_warning(actor, slot))
     if slot.spec.unsupported_reason:
         problem = f"{slot.spec.unsupported_reason}. {UNREADABLE_FIX}"
         outcome.warn(f"the operator does not power {slot.name} on or off: {problem}.")
-    if not outcome.warnings:
-        hosts = f" after {', '.join(slot.spec.depends_on)}" if slot.spec.depends_on else ""
-        caveat = ", unless it is running" if slot.status.display_status is DisplayStatus.PROBLEM else ""
-        is_up = slot.status.display_status in {DisplayStatus.ON, DisplayStatus.STARTING}
-        outcome.messages.append(f"{slot.name} {'stays on' if is_up else f'will be powered on{hosts}{caveat}'}")
-    return outcome
+
+
+def _describe_power_on(slot: Node) -> str:
+    if slot.status.display_status in {DisplayStatus.ON, DisplayStatus.STARTING}:
+        return f"{slot.name} stays on"
+    hosts = f" after {', '.join(slot.spec.depends_on)}" if slot.spec.depends_on else ""
+    caveat = ", unless it is running" if slot.status.display_status is DisplayStatus.PROBLEM else ""
+    return f"{slot.name} will be powered on{hosts}{caveat}"
 
 
 def with_retry(slot: Node, record: StoredRequests) -> StoredRequests:
@@ -211,6 +275,7 @@ def _remaining_requests(actor: Actor, change: Change) -> list[str]:
     record, reported = change.after, change.slot.status.requests
     stored = (
         *(MachineRequest(SCRIPT, script.by) for key, script in record.scripts.items() if key != ENDED_SCRIPTS),
+        *([MachineRequest(WAKE, record.wake.by)] if record.wake else ()),
         *([MachineRequest(ADOPTION)] if record.adopted else ()),
         *([MachineRequest(POWER_TEST, "not run yet")] if record.untested else ()),
     )

@@ -1,6 +1,7 @@
 """Applies an action to several machines or pools, and implements `--wait` and `--timeout`."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from datetime import timedelta
 from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
@@ -14,13 +15,14 @@ from homelab_autoscaler.cli.errors import CommandError, UsageError, warn
 from homelab_autoscaler.cli.output.status_table import format_age
 from homelab_autoscaler.cli.program import for_terminal
 from homelab_autoscaler.cli.settings_flags import parse_seconds
-from homelab_autoscaler.slot.requests import StoredRequests
+from homelab_autoscaler.slot.requests import StoredRequests, find_keep_off
 from homelab_autoscaler.views.machine import find_machine
 from homelab_autoscaler.views.slot_summary import reported_reason
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
+    from datetime import datetime
 
     from homelab_api.meta import KubeObject
     from homelab_api.v2alpha1 import Node
@@ -31,6 +33,8 @@ if TYPE_CHECKING:
 DEFAULT_TIMEOUT: Final = "15m"
 """Longer than the default boot deadline, so that a failed boot is reported with its reason."""
 POLL_INTERVAL: Final = 1.0
+_REPORT_DELAY: Final = timedelta(seconds=30)
+"""The operator can end a wake this long before the Node or the slot's status shows that the machine responds."""
 
 TimeoutOption = Annotated[
     str | None,
@@ -91,13 +95,7 @@ def ready_goal(cluster: Cluster, slot: Node) -> Goal:
 
     def is_reached(machine: MachineObjects) -> bool:
         status, claim = machine.slot.status, machine.claim
-        last, earlier = status.last_claim, slot.status.last_claim
-        explain = f"Run `{cluster.command('explain', slot.name)}` for details."
-        if last and last.uid != (earlier and earlier.uid) and is_failure(last.phase, last.reason):
-            message = next((other.status.message for other in machine.claims if other.uid == last.uid), "")
-            raise CommandError(f"its boot failed ({last.reason}): {message.rstrip('.')}. {explain}")
-        if invalid := find_condition(status.conditions, SlotCondition.INVALID_SLOT):
-            raise CommandError(f"{invalid.message.rstrip('.')}. {explain}")
+        _check_boot(cluster, slot, machine)
         record = StoredRequests.read(machine.slot).without_ended(machine.at)
         if machine.reclaim is not None and not machine.reclaim.deleting:
             raise CommandError("it was reclaimed")
@@ -108,6 +106,56 @@ def ready_goal(cluster: Cluster, slot: Node) -> Goal:
         return is_ready and status.phase is SlotPhase.READY and usable is not None and usable.status == "True"
 
     return machine_goal(slot, "ready", is_reached)
+
+
+def awake_goal(cluster: Cluster, slot: Node) -> Goal:
+    """Return the goal that a machine responds after `wake`. `slot` is as it was when the request was stored."""
+    ended_at: datetime | None = None
+
+    def is_reached(machine: MachineObjects) -> bool:
+        nonlocal ended_at
+        if _is_awake(machine):
+            return True
+        _check_boot(cluster, slot, machine)
+        if off := find_keep_off(machine.slot, machine.at):
+            raise CommandError(f"it was {off.describe()}")
+        if StoredRequests.read(machine.slot).wake:
+            ended_at = None
+            return False
+        ended_at = ended_at or machine.at
+        if machine.at >= ended_at + _REPORT_DELAY:
+            raise CommandError(f"the request has ended, and it does not respond. {_explain_hint(cluster, slot)}")
+        return False
+
+    def describe(snapshot: PoolSnapshot) -> str:
+        machine = find_machine(snapshot, slot.namespace, slot.name)
+        return "awake, and reclaimed for its owner" if machine and machine.reclaim else "awake"
+
+    return replace(machine_goal(slot, "awake", is_reached), describe=describe)
+
+
+def _is_awake(machine: MachineObjects) -> bool:
+    """Return whether the machine responds. A Node stays Ready for a while after a shutdown, so that is not enough."""
+    status = machine.slot.status.display_status
+    if not machine.observation.is_running or status in {DisplayStatus.OFF, DisplayStatus.STOPPING}:
+        return False
+    return status in {DisplayStatus.ON, DisplayStatus.RECLAIMED} or StoredRequests.read(machine.slot).wake is None
+
+
+def _check_boot(cluster: Cluster, requested: Node, machine: MachineObjects) -> None:
+    """Raise CommandError if the slot is invalid, or if a boot has failed since `requested` was read."""
+    status = machine.slot.status
+    last, earlier = status.last_claim, requested.status.last_claim
+    explain = _explain_hint(cluster, requested)
+    if last and last.uid != (earlier and earlier.uid) and is_failure(last.phase, last.reason):
+        message = next((other.status.message for other in machine.claims if other.uid == last.uid), "")
+        raise CommandError(f"its boot failed ({last.reason}): {message.rstrip('.')}. {explain}")
+    if invalid := find_condition(status.conditions, SlotCondition.INVALID_SLOT):
+        raise CommandError(f"{invalid.message.rstrip('.')}. {explain}")
+
+
+def _explain_hint(cluster: Cluster, slot: Node) -> str:
+    return f"Run `{cluster.command('explain', slot.name)}` for details."
 
 
 def wait_seconds(timeout: str | None, *, wait: bool) -> float | None:

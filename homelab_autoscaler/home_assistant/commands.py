@@ -15,7 +15,7 @@ from homelab_autoscaler.actions import freezes, modes, reclaims
 from homelab_autoscaler.actions.base import Outcome
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.actions.lookup import list_slot_schedules
-from homelab_autoscaler.home_assistant.devices import MAX_STATE_LENGTH, OFF, ON, Control, find_user_freeze
+from homelab_autoscaler.home_assistant.devices import MAX_STATE_LENGTH, OFF, ON, PRESS, Control, find_user_freeze
 from homelab_autoscaler.home_assistant.discovery import CONTROLS
 from homelab_autoscaler.runtime import ApiError, TransportError
 from homelab_autoscaler.runtime.deadline import time_limit
@@ -31,6 +31,12 @@ MAX_COMMAND_AGE: Final = 15.0
 """Seconds for which a command may wait. After that, the user no longer expects it to take effect."""
 _ACTION_TIMEOUT: Final = 20.0
 _SWITCHES: Final = frozenset({Control.RECLAIM, Control.FREEZE})
+_PAYLOADS: Final[dict[Control, tuple[str, ...]]] = {
+    Control.MODE: tuple(Mode),
+    Control.WAKE: (PRESS,),
+    **dict.fromkeys(_SWITCHES, (ON, OFF)),
+}
+"""The valid payloads of each control that takes no duration."""
 _UNCHANGED: Final = "nothing to change"
 _OFF_NOT_OFFERED: Final = "the mode off is disabled. Set the Helm value homeAssistant.controls.modeOff=true"
 _UNKNOWN_RESULT: Final = "the API server did not confirm the command. Check the entity, and see the bridge's log"
@@ -44,7 +50,7 @@ class Command:
     Attributes:
         device: The control's device at the time of the message.
         received_at: The monotonic time in seconds.
-        value: The mode, or the position of a switch.
+        value: The mode, the position of a switch, or `PRESS`.
         duration: How long to wake the machine for.
         problem: Why the message is invalid, or "".
     """
@@ -61,7 +67,7 @@ class Command:
         cls, device: HomeAssistantDevice, control: Control, payload: bytes, *, retained: bool, received_at: float
     ) -> Command:
         """Return the command in a message. The payload is never quoted, because it would reach logs and sensors."""
-        text, values = payload.decode(errors="replace"), (ON, OFF) if control in _SWITCHES else tuple(Mode)
+        text = payload.decode(errors="replace")
         if retained:
             problem = "retained commands are ignored. Publish the command without the retain flag"
         elif control is Control.WAKE_FOR:
@@ -69,10 +75,10 @@ class Command:
                 if timedelta(seconds=1) <= (duration := parse_duration(text)) <= modes.MAX_DURATION:
                     return cls(device, control, received_at, duration=duration)
             problem = f"the duration must be between 1 second and {modes.MAX_DURATION.days} days, such as 30m"
-        elif text in values:
+        elif text in _PAYLOADS[control]:
             return cls(device, control, received_at, text)
         else:
-            problem = f"the payload must be {' or '.join(values)}"
+            problem = f"the payload must be {' or '.join(_PAYLOADS[control])}"
         return cls(device, control, received_at, problem=problem)
 
 
@@ -130,6 +136,8 @@ class CommandRunner:
         if isinstance(target, Group):
             return self._freeze(target, turn_on=command.value == ON)
         assert isinstance(target, Node)
+        if command.control is Control.WAKE:
+            return modes.wake(self.actor, target)
         if command.control is Control.WAKE_FOR:
             until = self.actor.clock.now().replace(microsecond=0) + command.duration
             return modes.wake_until(self.actor, target, until)

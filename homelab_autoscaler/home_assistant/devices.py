@@ -31,6 +31,8 @@ MAX_STATE_LENGTH: Final = 255
 """Home Assistant ignores a longer state."""
 ON: Final = "ON"
 OFF: Final = "OFF"
+PRESS: Final = "PRESS"
+"""What a button sends by default."""
 _IS_RUNNING: Final[dict[str | None, bool]] = {
     DisplayStatus.OFF: False,
     DisplayStatus.STARTING: True,
@@ -44,6 +46,7 @@ class Control(StrEnum):
     """An entity that sends commands. The installation decides which ones exist."""
 
     MODE = "mode"
+    WAKE = "wake"
     WAKE_FOR = "wake-for"
     RECLAIM = "reclaim"
     FREEZE = "freeze"
@@ -56,7 +59,7 @@ class HomeAssistantDevice:
     Attributes:
         target: The machine's slot, or the pool's Group.
         sensors: The value of each sensor, or None if it is unknown.
-        controls: The state of each control that the device has.
+        controls: The state of each control that the device has. That of a button is empty.
         offers_off: Whether the bridge may set and replace the mode off.
         requests: All requests for a machine, including those that are overruled.
         delays: What delays the machine's power-off.
@@ -117,7 +120,7 @@ class DeviceReader:
         slot = machine.slot
         mode, until = current_mode(slot, machine.at)
         # "Wake for" always shows 0, because a scene skips an entity that already has the requested value.
-        controls = {Control.MODE: mode.value, Control.WAKE_FOR: "0"}
+        controls = {Control.MODE: mode.value, Control.WAKE: "", Control.WAKE_FOR: "0"}
         if is_reclaimable(slot, machine.schedules):
             controls[Control.RECLAIM] = ON if machine.reclaim and not machine.reclaim.deleting else OFF
         sensors = {

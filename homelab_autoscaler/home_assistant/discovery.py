@@ -25,6 +25,7 @@ ONLINE: Final = "online"
 OFFLINE: Final = "offline"
 CONTROLS: Final[dict[Control, JsonObject]] = {
     Control.MODE: {"platform": "select", "name": "Mode", "icon": "mdi:power-settings"},
+    Control.WAKE: {"platform": "button", "name": "Wake", "icon": "mdi:power"},
     Control.WAKE_FOR: {
         "platform": "number",
         "name": "Wake for",

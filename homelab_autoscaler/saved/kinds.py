@@ -104,6 +104,7 @@ def _merge(own: StoredRequests, saved: StoredRequests) -> StoredRequests:
         saved,
         auto=None,
         scripts=dict(list((saved.scripts | own.scripts).items())[-MAX_SCRIPTS:]),
+        wake=own.wake,  # A saved wake would power the machine on long after the user has asked for it.
         adopted=saved.adopted or own.adopted,
         untested=saved.untested or own.untested,
         paused=saved.paused or own.paused,

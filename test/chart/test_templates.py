@@ -407,8 +407,8 @@ def test_reverse_proxies_are_told_to_use_tls_and_which_ca_to_trust():
 @pytest.mark.parametrize(
     ("settings", "controls", "writable"),
     [
-        ([], ["mode", "wake-for"], {"nodes"}),
-        (["modeOff=true", "freeze=true"], ["mode", "wake-for", "freeze", "--mode-off"], {"nodes", "groups"}),
+        ([], ["mode", "wake", "wake-for"], {"nodes"}),
+        (["modeOff=true", "freeze=true"], ["mode", "wake", "wake-for", "freeze", "--mode-off"], {"nodes", "groups"}),
         (["mode=false", "modeOff=true", "reclaim=true"], ["reclaim"], {"nodereclaims", "scheduledmachines"}),
         (["mode=false"], [], set()),
     ],

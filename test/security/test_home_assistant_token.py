@@ -52,6 +52,7 @@ def test_every_control_works_with_the_roles_and_the_policy(cluster, pool, tmp_pa
     ):
         home.send(server, "wake-for", "30m", "is set to on")
         home.until_state(server, status="On", mode="on")
+        home.send(server, "wake", "PRESS", "Done (Wake)")
         home.send(server, "mode", "off", "is set to off")
         home.until_state(server, status="Off", mode="off")
         home.send(server, "mode", "auto", "is set to auto")

@@ -12,7 +12,7 @@ from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, MergePatch
 from homelab_autoscaler.saved.marker import marker_for
-from homelab_autoscaler.slot.requests import MAX_SCRIPTS, Auto, Off, On, StoredRequests, UserRequest
+from homelab_autoscaler.slot.requests import MAX_SCRIPTS, Auto, Off, On, StoredRequests, UserRequest, Wake
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
 
@@ -98,6 +98,10 @@ def test_claimer_cannot_forge_force_or_change_mode_off(write, claimer):
         ('{"later":1}', '{"later":2}', FORMAT),
         ('{"paused":true}', '{"on":{}}', NEEDS_KEEP_OFF),
         (None, '{"paused":true}', NEEDS_KEEP_OFF),
+        (OFF, '{"wake":{"at":"2099-01-01T00:00:00Z"}}', NEEDS_KEEP_OFF),
+        (OFF, '{"wake":{"at":"2099-01-01T00:00:00Z","off":{"by":"alice"}}}', FORMAT),
+        (OFF, '{"off":{"by":"alice"},"wake":{"at":"2099-01-01T00:00:00Z"},"off":null}', FORMAT),
+        ('{"paused":true}', '{"wake":{"at":"2099-01-01T00:00:00Z","paused":true}}', FORMAT),
     ):
         with pytest.raises(ForbiddenError, match=denial):
             write(claimer, before, after)
@@ -132,6 +136,7 @@ def test_claimer_can_write_every_field_and_keep_those_of_others(write, claimer, 
         "on": On(LATER, by, applied="slot/claim"),
         "auto": Auto(for_pool=True, ends_initial_requests=True),
         "scripts": scripts,
+        "wake": Wake(LATER, by),
         "claim": "slot/claim",
         "retry_after_claim": "uid",
     }
@@ -144,9 +149,9 @@ def test_claimer_can_write_every_field_and_keep_those_of_others(write, claimer, 
 
 
 def test_claimer_can_keep_the_keys_of_a_newer_version(write, claimer):
-    before = '{"later":{"a":[1]},"wake":true}'
+    before = '{"later":{"a":[1]},"zone":true}'
     slot = Builders.slot(metadata={"annotations": {StoredRequests.annotation: before}})
-    after = StoredRequests(on=On(LATER)).changes_to(slot)[StoredRequests.annotation]
+    after = StoredRequests(on=On(LATER), wake=Wake(LATER)).changes_to(slot)[StoredRequests.annotation]
     write(claimer, before, after)
     write(claimer, after, before)
 
@@ -183,3 +188,4 @@ def test_commands_work_for_a_claimer_and_name_a_missing_permission(cluster, pool
     assert "is set to on until" in cluster.command(claimer, "on", slot, "--for=1h", "--wait")
     assert "is set to auto" in cluster.command(claimer, "auto", slot)
     pool.until("the machine is off", lambda: cluster.commands(slot) == ["on", "off"])
+    assert "will be powered on" in cluster.command(claimer, "wake", slot)

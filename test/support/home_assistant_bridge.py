@@ -17,7 +17,7 @@ from homelab_autoscaler.power.transport.mqtt_client import close_client, new_cli
 
 GUIDE = "guides/home-assistant.md"
 PASSWORDS = {"homelab-autoscaler": "s3cret-pw-7", "home-assistant": "ha", "zigbee2mqtt": "z2m"}
-ALL_CONTROLS = ("--control=mode", "--control=wake-for", "--control=reclaim", "--control=freeze", "--mode-off")
+ALL_CONTROLS = (*(f"--control={name}" for name in ("mode", "wake", "wake-for", "reclaim", "freeze")), "--mode-off")
 _TIMEOUT = 90
 
 

@@ -25,7 +25,7 @@ from homelab_autoscaler.cli.connection import connected
 from homelab_autoscaler.lifecycle.rules.requests import MachineRequest
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.requests import Off, On, StoredRequests
+from homelab_autoscaler.slot.requests import Off, On, StoredRequests, Wake
 from homelab_autoscaler.views.operator import OPERATOR_STOPPED
 from homelab_autoscaler.web.controls.bodies import ModeBody
 from homelab_autoscaler.web.controls.targets import ScheduleTarget
@@ -87,9 +87,15 @@ def add_pod(homelab, machine):
 @pytest.mark.parametrize(
     ("key", "labels"),
     [
-        ("machine/homelab/rack-3", [*ON, "Off…", "Auto", "Reclaim…"]),  # Cluster Autoscaler requests it.
-        ("machine/homelab/rack-2", [*ON, "Off…", "Auto", "Reclaim…"]),  # It is set to on, and a command is running.
-        ("machine/homelab/desk-1", [*ON, "Off…", "Auto", "Reclaim…", "Open the schedule…", "Skip the next window…"]),
+        ("machine/homelab/rack-3", [*ON, "Off…", "Auto", "Wake", "Reclaim…"]),  # Cluster Autoscaler requests it.
+        (
+            "machine/homelab/rack-2",
+            [*ON, "Off…", "Auto", "Wake", "Reclaim…"],
+        ),  # It is set to on, and a command is running.
+        (
+            "machine/homelab/desk-1",
+            [*ON, "Off…", "Auto", "Wake", "Reclaim…", "Open the schedule…", "Skip the next window…"],
+        ),
         ("machine/homelab/desk-2", ["Off…", "Auto", "Return"]),
         ("pool/homelab/rack", ["Freeze…"]),
     ],
@@ -139,6 +145,18 @@ def test_off_lasts_until_a_time_for_a_duration_or_until_the_mode_changes(homelab
     set_off()
     assert "Before, it was set to off" in alice.submit(alice.menu(key)["No end"]).text
     assert homelab.stored(machine) == StoredRequests(on=On(by=ALICE))
+
+
+def test_wake_is_stored_in_the_users_name_unless_the_mode_is_off(homelab, alice, machine):
+    key = f"machine/homelab/{machine}"
+    assert alice.submit(alice.menu(key)["Wake"]).status == 303
+    assert homelab.stored(machine) == StoredRequests(wake=Wake(ANY, ALICE))
+    assert "Its mode stays auto" in alice.act(f"machines/homelab/{machine}/wake").json["messages"][0]
+    alice.act(f"machines/homelab/{machine}/off")
+    response = alice.act(f"machines/homelab/{machine}/wake")
+    assert (response.status, homelab.stored(machine).wake) == (409, None)
+    assert "is set to off" in response.json["error"]
+    assert "Wake" not in alice.menu(key)
 
 
 @pytest.mark.parametrize("state", ["adopted", "untested"])
@@ -337,7 +355,7 @@ def test_owner_can_reclaim_and_return_only_their_machine(homelab, port, alice, m
 def test_user_who_may_only_patch_slots_can_neither_set_nor_replace_off(homelab, port, alice, machine):
     patch = {"apiGroups": GROUPS, "resources": ["nodes"], "verbs": ["patch"]}
     user = WebClient(port, create_user(homelab.plane, "starter", READ, patch))
-    assert list(user.menu(f"machine/homelab/{machine}")) == [*ON, "Auto"]
+    assert list(user.menu(f"machine/homelab/{machine}")) == [*ON, "Auto", "Wake"]
     alice.act(f"machines/homelab/{machine}/off")
     homelab.plane.eventually(lambda: not user.menu(f"machine/homelab/{machine}"), "no mode is offered")
     for action in ("on", "off", "auto"):

@@ -81,6 +81,7 @@ spec:
             - --namespace=homelab-pools
             - --broker=mqtt://mqtt.example
             - --control=mode
+            - --control=wake
             - --control=wake-for
             - --freeze-duration=4h
             - --discovery-prefix=homeassistant

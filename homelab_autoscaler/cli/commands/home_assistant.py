@@ -63,7 +63,9 @@ def home_assistant(
     ] = None,
     control: Annotated[
         list[Control] | None,
-        typer.Option(help="A control to offer: mode, wake-for, reclaim or freeze. Repeatable.", show_default="none"),
+        typer.Option(
+            help="A control to offer: mode, wake, wake-for, reclaim or freeze. Repeatable.", show_default="none"
+        ),
     ] = None,
     mode_off: Annotated[
         bool, typer.Option("--mode-off", help="Let the control `mode` set and replace off. Needs the verb `keep-off`.")

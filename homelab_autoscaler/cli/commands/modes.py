@@ -1,4 +1,4 @@
-"""The commands `on`, `off` and `auto`, which set the mode of machines, and `run`."""
+"""The commands `on`, `off` and `auto`, which set the mode of machines, and `wake` and `run`."""
 
 from dataclasses import replace
 from datetime import timedelta
@@ -31,6 +31,7 @@ from homelab_autoscaler.cli.wait import (
     TimeoutOption,
     actor_for,
     apply_to_each,
+    awake_goal,
     machine_goal,
     print_outcome,
     ready_goal,
@@ -59,6 +60,9 @@ _REACTION_TIME = timedelta(seconds=10)
 MachinesArgument = Annotated[
     list[str] | None,
     typer.Argument(metavar="[MACHINE]...", help="Names of the machines.", autocompletion=complete_machines),
+]
+RequiredMachinesArgument = Annotated[
+    list[str], typer.Argument(metavar="MACHINE...", help="Names of the machines.", autocompletion=complete_machines)
 ]
 PoolOption = Annotated[
     str | None,
@@ -203,10 +207,41 @@ def auto(
         apply_to_each(cluster, _find_slots(cluster, machines, pool), set_auto, seconds)
 
 
+def wake(
+    machines: RequiredMachinesArgument,
+    *,
+    wait: Annotated[bool, typer.Option("--wait", help="Wait until the machines respond, and show progress.")] = False,
+    timeout: TimeoutOption = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+    namespace: NamespaceOption = None,
+) -> None:
+    """Power on machines once, as if you had pressed their power button.
+
+    The mode does not change. Unlike with `on`, a machine that you then shut down stays off until something requests
+    it. A machine that has an owner is reclaimed, unless it was already on or something else requests it. Any other
+    machine stays on for its pool's manualPowerOn.keepFor. This also works outside a schedule, but not for a machine
+    that is set to off.
+
+    Examples:
+        # Wake a PC, and wait until it responds
+        homelab-autoscaler wake gaming-pc --wait
+    """
+    seconds = wait_seconds(timeout, wait=wait)
+    with open_cluster(kubeconfig, context, namespace) as cluster:
+        slots, actor = _find_slots(cluster, machines, None), _named_actor(cluster)
+
+        def wake_machine(slot: Node) -> Goal:
+            outcome = modes.wake(actor, slot)
+            print_outcome(outcome)
+            assert isinstance(outcome.written, Node)
+            return awake_goal(cluster, outcome.written)
+
+        apply_to_each(cluster, slots, wake_machine, seconds)
+
+
 def run(
-    machines: Annotated[
-        list[str], typer.Argument(metavar="MACHINE...", help="Names of the machines.", autocompletion=complete_machines)
-    ],
+    machines: RequiredMachinesArgument,
     *,
     command: Annotated[list[str] | None, typer.Option(hidden=True)] = None,
     timeout: Annotated[
@@ -330,5 +365,5 @@ def _is_off(changed_at: datetime, machine: MachineObjects) -> bool:
     return is_off and not any(other.holds_machine for other in machine.claims)
 
 
-on_app, off_app, auto_app = map(single_command_app, (on, off, auto))
+on_app, off_app, auto_app, wake_app = map(single_command_app, (on, off, auto, wake))
 run_app = single_command_app(run, WrapperCommand)

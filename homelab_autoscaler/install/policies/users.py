@@ -54,6 +54,7 @@ _KNOWN_REQUESTS: Final = (
     rf'("claim":{_JSON_STRING},?)?("claimExpiresAt":{_JSON_STRING},?)?'
     rf'("off":{_FLAT_OBJECT},?)?("on":{_FLAT_OBJECT},?)?("paused":true,?)?'
     rf'("retryAfterClaim":{_JSON_STRING},?)?("scripts":\{{("\w{{4,}}":{_FLAT_OBJECT},?)*\}},?)?("untested":true,?)?'
+    rf'("wake":\{{"at":{_JSON_STRING}(,"by":{_JSON_STRING})?\}},?)?'
 )
 """Matches the result of `StoredRequests.serialize` without its end. No key can repeat, and no script is named `off`."""
 

@@ -109,6 +109,14 @@ def _offer_on(machine: MachineTarget) -> Offer | NotOffered:
     return next((NotOffered(text) for applies, text in obstacles if applies), offer)
 
 
+def _offer_wake(machine: MachineTarget) -> Offer | NotOffered:
+    if isinstance(obstacle := _offer_on(machine), NotOffered):
+        return obstacle
+    if reason := modes.why_wake_refused(machine.obj, machine.at):
+        return NotOffered(f"cannot be woken: {reason}")
+    return Offer("Wake", "The machine is powered on once, as with its power button. Its mode does not change.")
+
+
 def _offer_off(machine: MachineTarget) -> Offer | NotOffered:
     slot, effect = machine.obj, "Nothing will wake the machine while it is set to off, not even a pod or a schedule."
     if slot.deleting:
@@ -293,6 +301,16 @@ CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
         lambda actor, _, machine, __: modes.set_auto(actor, machine.obj),
         _IMMEDIATELY,
         subcommand="auto",
+    ),
+    Control(
+        Action.WAKE,
+        MachineTarget,
+        "Power a machine on once, as with its power button. This does not change its mode.",
+        ActionBody,
+        _offer_wake,
+        lambda actor, _, machine, __: modes.wake(actor, machine.obj),
+        _IMMEDIATELY,
+        subcommand="wake",
     ),
     Control(
         Action.RECLAIM,

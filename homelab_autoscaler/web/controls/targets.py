@@ -153,7 +153,8 @@ class MachineTarget:
         return _digest(
             self.obj.uid,
             claim and claim.uid,
-            (stored.on, stored.off, stored.adopted, stored.untested),  # The entries of `run` change all the time.
+            # The entries of `run` change all the time.
+            (stored.on, stored.off, stored.wake, stored.adopted, stored.untested),
             self.would_auto_drain,
             reclaim and (reclaim.uid, reclaim.deleting),
         )

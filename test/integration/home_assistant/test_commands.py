@@ -65,6 +65,14 @@ def test_wake_for_neither_shortens_on_nor_replaces_off(lab):
         assert mode_and_hours(lab) == expected
 
 
+def test_wake_button_stores_a_request_and_keeps_the_mode(lab):
+    assert "the payload must be PRESS" in run(lab, lab.slot, Control.WAKE, b"on")
+    assert StoredRequests.read(lab.slot).wake is None
+    assert run(lab, lab.slot, Control.WAKE, b"PRESS").startswith("Done (Wake)")
+    assert StoredRequests.read(lab.slot).wake is not None
+    assert mode_and_hours(lab) == ("auto", None)
+
+
 def test_invalid_duration_is_rejected(lab):
     for payload in (b"0m", b"9999h", b"30", b"\xff", b"9" * 9999 + b"h"):
         assert "the duration must be" in run(lab, lab.slot, Control.WAKE_FOR, payload)

@@ -184,7 +184,7 @@ def test_entities_follow_slots_and_pools_also_across_a_restart(lab, home, start_
     home.publish(other_cluster, json.dumps({"device": {"name": "other"}}), retain=True)
     bridge = start_bridge()
     home.until(lambda: home.state(POOL) and home.devices().keys() == {*names, lab.machine, POOL, "other"})
-    controls = {"mode", "wake-for", "last_command"}
+    controls = {"mode", "wake", "wake-for", "last_command"}
     sensors = {"running", "status", "reason", "mode_until", "operator", "requests", "power", "energy"}
     assert home.entities("a.b") == sensors | controls
     assert "reclaim_config" in home.entities(lab.machine)

@@ -95,7 +95,7 @@ class Home(HomeAssistantProcess):
         """Return the warnings and errors about MQTT entities since the last start."""
         log = (self.folder / "server.log").read_text()
         return re.findall(
-            r"^(?:WARNING|ERROR):homeassistant\.\S*(?:automation|mqtt|number|select|sensor|switch|template).*",
+            r"^(?:WARNING|ERROR):homeassistant\.\S*(?:automation|button|mqtt|number|select|sensor|switch|template).*",
             log,
             re.MULTILINE,
         )
@@ -347,6 +347,18 @@ def test_documented_automation_wakes_the_nas_and_each_call_extends_the_time(lab,
     history = home.history(running)
     assert history[history.index("off") :] == ["off", "on", "off"]
     assert (lab.commands, home.complaints()) == (["on", "off"], [])
+
+
+def test_wake_button_powers_the_machine_on_and_keeps_the_mode(lab, home, start_bridge):
+    machine = lab.machine.replace("-", "_")
+    button, mode = f"button.{machine}_wake", f"select.{machine}_mode"
+    lab.manager()
+    start_bridge()
+    until_states(lab, home, {button: "unknown", f"sensor.{machine}_status": "Off"})
+    home.call("services/button/press", {"entity_id": button})
+    until_states(lab, home, {f"binary_sensor.{machine}_running": "on", mode: "auto"})
+    lab.pool.until("the machine is powered on", lambda: lab.commands == ["on"])
+    assert home.complaints() == []
 
 
 def test_mode_off_that_is_not_offered_is_shown_but_cannot_be_changed(lab, home, start_bridge):

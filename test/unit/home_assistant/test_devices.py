@@ -48,7 +48,9 @@ def slot_with(record):
 
 def test_every_control_has_a_category():
     entities = components(HomeAssistantDevice(Builders.slot(), {}, dict.fromkeys(Control, ""))).values()
-    assert [entity.get("entity_category") for entity in entities if "command_topic" in entity] == ["config"] * 4
+    assert [entity.get("entity_category") for entity in entities if "command_topic" in entity] == ["config"] * len(
+        Control
+    )
 
 
 @pytest.mark.parametrize(
@@ -77,7 +79,7 @@ def test_commands_are_rejected_only_if_both_kinds_of_switch_get_the_same(payload
 )
 def test_mode_shows_only_the_users_setting_until_it_ends(record, mode, until):
     device = read(slot_with(record))
-    assert (device.controls, device.sensors["mode_until"]) == ({"mode": mode, "wake-for": "0"}, until)
+    assert (device.controls, device.sensors["mode_until"]) == ({"mode": mode, "wake": "", "wake-for": "0"}, until)
 
 
 @pytest.mark.parametrize(

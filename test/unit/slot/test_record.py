@@ -68,10 +68,10 @@ def test_unknown_key_is_kept_when_the_record_is_written(make, name):
 
 
 def test_nested_unknown_key_is_kept_as_long_as_its_parent(make):
-    slot = slot_with(make, StoredRequests, {"off": {"why": "fan"}, "scripts": {"ab12": {"pid": 7}}, "wake": 1})
+    slot = slot_with(make, StoredRequests, {"off": {"why": "fan"}, "scripts": {"ab12": {"pid": 7}}, "later": 1})
     without_scripts = dataclasses.replace(StoredRequests.read(slot), scripts={})
-    assert without_scripts.changes_to(slot) == {StoredRequests.annotation: '{"off":{"why":"fan"},"wake":1}'}
-    assert StoredRequests().changes_to(slot) == {StoredRequests.annotation: '{"wake":1}'}
+    assert without_scripts.changes_to(slot) == {StoredRequests.annotation: '{"off":{"why":"fan"},"later":1}'}
+    assert StoredRequests().changes_to(slot) == {StoredRequests.annotation: '{"later":1}'}
 
 
 @pytest.mark.parametrize("name", EXAMPLES)

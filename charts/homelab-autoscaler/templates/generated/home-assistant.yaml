@@ -398,6 +398,9 @@ spec:
             - --control=mode
             {{- end }}
             {{- if .Values.homeAssistant.controls.mode }}
+            - --control=wake
+            {{- end }}
+            {{- if .Values.homeAssistant.controls.mode }}
             - --control=wake-for
             {{- end }}
             - '--freeze-duration={{ .Values.homeAssistant.freezeDuration }}'
