@@ -9,8 +9,8 @@ keywords:
 - cluster-autoscaler
 - bare-metal
 - homelab
-version: 0.6.0
-appVersion: 0.6.0
+version: 0.7.0
+appVersion: 0.7.0
 kubeVersion: '>=1.30.0-0'
 annotations:
   homelab-autoscaler.dev/schema: '20'

@@ -588,12 +588,6 @@ spec:
     message: only the operator can set or change the annotation infra.homecluster.dev/power-devices. Remove it from
       your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
     reason: Forbidden
-  - expression: '!(''infra.homecluster.dev/power-off-command'' in variables.after) || ''infra.homecluster.dev/power-off-command''
-      in variables.before && variables.before[''infra.homecluster.dev/power-off-command''] == variables.after[''infra.homecluster.dev/power-off-command'']'
-    message: only the operator can set or change the annotation infra.homecluster.dev/power-off-command. Remove
-      it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance
-      guide
-    reason: Forbidden
   - expression: '!(''infra.homecluster.dev/remembered-node'' in variables.after) || ''infra.homecluster.dev/remembered-node''
       in variables.before && variables.before[''infra.homecluster.dev/remembered-node''] == variables.after[''infra.homecluster.dev/remembered-node'']'
     message: only the operator can set or change the annotation infra.homecluster.dev/remembered-node. Remove it
@@ -670,6 +664,12 @@ spec:
       in variables.before && variables.before[''infra.homecluster.dev/standing-request''] == variables.after[''infra.homecluster.dev/standing-request'']'
     message: only the operator can set or change the annotation infra.homecluster.dev/standing-request. Remove it
       from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/power-off-command'' in variables.after) || ''infra.homecluster.dev/power-off-command''
+      in variables.before && variables.before[''infra.homecluster.dev/power-off-command''] == variables.after[''infra.homecluster.dev/power-off-command'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/power-off-command. Remove
+      it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance
+      guide
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

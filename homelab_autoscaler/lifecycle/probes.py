@@ -1,14 +1,14 @@
 """Probe Jobs, which ask a power device whether its machine is on without changing anything.
 
 A probe runs when a user changes the slot's `infra.homecluster.dev/probe` annotation, when a machine goes silent, and a
-few minutes after a power change. An idle pool runs no probes. A requested probe also checks access to the slot's other drivers, such as SSH, or
-looks up the machine's MAC address instead.
+few minutes after a power change. An idle pool runs no probes. A requested probe also checks access to the slot's other
+drivers, such as SSH, or looks up the machine's MAC address instead.
 
 An answer is a *contradiction* if it is "off" while the Node is Ready, or "on" after a successful shutdown. The probe is
 then repeated once. Two contradictions in a row set the `PowerMismatch` condition.
 
-An answer about a silent machine goes into its boot record. A probe starts only while the slot has no operation and no lock, which a
-conditional write enforces. An operation that starts later stops the probe's pod first. See
+An answer about a silent machine goes into its boot record. A probe starts only while the slot has no operation and no
+lock, which a conditional write enforces. An operation that starts later stops the probe's pod first. See
 docs/design/power-drivers.md.
 """
 

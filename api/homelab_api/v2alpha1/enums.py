@@ -252,7 +252,6 @@ class SlotCondition(ConditionType):
     UNKNOWN_GROUP = "UnknownGroup", Polarity.PROBLEM_IF_TRUE
     INVALID_SLOT = "InvalidSlot", Polarity.PROBLEM_IF_TRUE
     EXHAUSTED = "Exhausted", Polarity.PROBLEM_IF_TRUE
-    # The slot has an orphaned shutdown: its machine may be on, and no claim records that any more.
     JOB_FAILED = "JobFailed", Polarity.PROBLEM_IF_TRUE
     """Why the last Job failed, as reported by its power driver or by Kubernetes."""
     POWER_UNKNOWN = "PowerUnknown", Polarity.PROBLEM_IF_TRUE

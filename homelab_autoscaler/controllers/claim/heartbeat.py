@@ -62,16 +62,21 @@ def check_heartbeat(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
     # The reboot of an upgrade can take longer than a boot window.
     if delay_end := upgrade_wait_end(snapshot) or _mass_failure_delay_end(deps, snapshot, claim):
         return min(delay_end, next_poll)
+    _end_claim(deps, snapshot, claim, lost_at)
+    return None
+
+
+def _end_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim, lost_at: datetime) -> None:
+    """Fail the claim, or release it if no request needs the machine to come back."""
     if not deps.request_input(snapshot).wakes and not snapshot.must_postpone_release(claim):
-        deps.claim_factory.release(claim, Reason.EXPIRED)  # Nothing needs the machine to come back.
-        return None
+        deps.claim_factory.release(claim, Reason.EXPIRED)
+        return
     problem = "the probe has failed" if snapshot.slot.spec.probe else "the kubelet sent no heartbeat"
     message = (
         f"{problem} for {format_duration(snapshot.now - lost_at)}. Check whether the machine is "
         "off, hung or disconnected from the network"
     )
     deps.claim_status.fail(claim, Reason.MACHINE_GONE, message)
-    return None
 
 
 def _mass_failure_delay_end(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:

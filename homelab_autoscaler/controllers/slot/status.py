@@ -177,7 +177,7 @@ def _delays(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepRe
 
 
 def _publish_all_clear(deps: ControllerDependencies, snapshot: SlotSnapshot, obsolete: Collection[str]) -> None:
-    """Publish that the reported problem of a silent machine has ended. This comes before the write, like the warning."""
+    """Publish that the reported problem of a silent machine has ended. Call this before the status write."""
     if SlotCondition.POWER_UNKNOWN in obsolete and power_unknown_since(snapshot.slot):
         message = describe_all_clear(snapshot)
         deps.recorder.event(snapshot.slot, "Normal", events.POWER_KNOWN, message, dedupe=DEDUPE_BY_REASON)

@@ -142,7 +142,7 @@ class HeartbeatTracker:
     def is_current(self, name: str) -> bool:
         """Read a Node's Lease and return whether it was renewed in the last seconds. Call every `poll_seconds`.
 
-        If the machine's clock is wrong, only a change between two reads shows that. Without a Lease, the result is True.
+        If the machine's clock is wrong, only a change between two reads shows that. True without a Lease.
         """
         renewed_at, now = self.last_renewal(name), self._clock.monotonic()
         max_age = _PAUSE_FRACTION * self._heartbeat_timeout

@@ -1,6 +1,7 @@
 """Every power command passes through this module: it unsuspends the Jobs that send them, after an uncached check.
 
-A wake Job only has to pass its guards. Any other Job is unsuspended only if a read from the API server, made after the Job was created, shows all of this:
+A wake Job only has to pass its guards. Any other Job is unsuspended only if a read from the API server,
+made after the Job was created, shows all of this:
 
 - Every guard of the operation passes.
 - This process holds the slot's lock.

@@ -94,7 +94,8 @@ def find_running_dependent(host: SlotSnapshot) -> str:
     """Return the name of a dependent that may be on, starting or stopping, or "".
 
     A silent dependent may be stopping, rebooting or disconnected, so it counts while its power device reports it on.
-    Otherwise it counts for a while, unless that device has confirmed its shutdown. A forced shutdown only waits briefly after the dependent's own shutdown.
+    Otherwise it counts for a while, unless that device has confirmed its shutdown. A forced shutdown only waits
+    briefly after the dependent's own shutdown.
     """
     wait = timedelta(seconds=host.power_off_wait) if host.is_forced_off else _SILENT_DEPENDENT_WAIT
     for dependent in host.dependents:

@@ -91,14 +91,16 @@ def describe_status(snapshot: SlotSnapshot, conditions: Sequence[Condition], set
 
 def describe_progress(snapshot: SlotSnapshot, conditions: Sequence[Condition], settings: Settings) -> Display:
     """Return how far the machine is in its power cycle, regardless of problem conditions. The reason can be ""."""
-    inputs = snapshot.decision_input()
-    if inputs.reclaimed:
+    if snapshot.is_reclaimed:
         return Display(DisplayStatus.RECLAIMED, "reclaimed by its owner")
     # The API server may reject the condition of a slot that cannot be parsed.
     if snapshot.group is None or snapshot.unsupported_spec:
         return Display(DisplayStatus.PROBLEM, snapshot.unsupported_spec or "it is not in a pool")
-    if silent := _describe_silent(snapshot):
-        return silent
+    return _describe_silent(snapshot) or _describe_by_claim(snapshot, conditions, settings)
+
+
+def _describe_by_claim(snapshot: SlotSnapshot, conditions: Sequence[Condition], settings: Settings) -> Display:
+    inputs = snapshot.decision_input()
     if inputs.claim_kind is ClaimKind.READY:
         return _describe_ready(snapshot, conditions)
     if inputs.claim_kind in {ClaimKind.PENDING, ClaimKind.BOOTING}:

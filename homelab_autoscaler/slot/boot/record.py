@@ -61,7 +61,9 @@ class DevicePower(StrEnum):
     """What a power device reports about a machine that does not respond."""
 
     ON = "On"
+    """The machine is on."""
     OFF = "Off"
+    """The machine is off or asleep."""
     UNKNOWN = "Unknown"
     """There is no such device, it did not answer, or its answer proves nothing."""
 
@@ -92,11 +94,17 @@ class ShutdownCause(StrEnum):
     """Why the operator powers a machine off."""
 
     NOT_REQUESTED = "NotRequested"
+    """Its last request has ended."""
     OFF = "Off"
+    """Its mode is *off*."""
     FORCE = "Force"
+    """A user has run `off --force`."""
     KILL_SWITCH = "KillSwitch"
+    """The kill switch of its schedule is on."""
     POWER_CUT = "PowerCut"
+    """Its pool is shed."""
     POWER_TEST = "PowerTest"
+    """A power test is running."""
 
 
 @dataclass(frozen=True)
@@ -124,7 +132,7 @@ class PowerOffCommand:
     outcome: Outcome = Outcome.NOT_SENT
     """`Sent`, `Unknown` or `AlreadyOff`. Absent if no command was sent, which never replaces an earlier outcome."""
     cause: ShutdownCause | None = None
-    """`NotRequested`, `Off`, `Force`, `KillSwitch`, `PowerCut` or `PowerTest`."""
+    """Why the last drain began."""
     at: Time | None = None
     """When the Job with that outcome ended."""
     refused_at: Time | None = None
@@ -173,7 +181,7 @@ class Boot(RecordWithDefaults):
     operator_only = True
 
     state: State = State.OFF
-    """`Starting`, `Up`, `Stopping`, `Silent` or `NoKubelet`. Absent for `Off`."""
+    """What is known about the machine's power. The default is `Off`."""
     id: Text = ""
     """The Node's boot ID. For a machine with a probe, the time since which the probe succeeds."""
     since: Time | None = None
@@ -181,7 +189,7 @@ class Boot(RecordWithDefaults):
     began_at: Time | None = None
     """When the startup for this boot was sent, or else `since`. An *off* from this time on applies to this boot."""
     origin: Origin | None = None
-    """Who caused this boot: `Operator`, `Wake`, `Outside` or `Unknown`."""
+    """Who caused this boot."""
     woken_by: Text = ""
     """The user, pod, schedule or machine whose request caused it."""
     has_owner: Flag = False
@@ -205,11 +213,11 @@ class Boot(RecordWithDefaults):
     silent_since: Time | None = None
     """When the machine stopped responding."""
     silence: Silence | None = None
-    """`Unexplained` or `InUse`. Absent while the machine responds, and after the operator's power-off."""
+    """How it went silent. Absent while the machine responds, and after the operator's power-off."""
     has_failed_boot: Flag = False
     """A boot has failed since then."""
     device: DevicePower | None = None
-    """What the power device has reported since then: `On`, `Off` or `Unknown`. Absent until it was asked."""
+    """What the power device has reported since then. Absent until it was asked."""
     device_at: Time | None = None
     """When the device answered, or since when its answer is needed."""
     checked_at: Time | None = None

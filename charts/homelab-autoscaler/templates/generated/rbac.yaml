@@ -1797,9 +1797,6 @@ spec:
     - expression: '!(''infra.homecluster.dev/power-devices'' in variables.after) || ''infra.homecluster.dev/power-devices'' in variables.before && variables.before[''infra.homecluster.dev/power-devices''] == variables.after[''infra.homecluster.dev/power-devices'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/power-devices. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
-    - expression: '!(''infra.homecluster.dev/power-off-command'' in variables.after) || ''infra.homecluster.dev/power-off-command'' in variables.before && variables.before[''infra.homecluster.dev/power-off-command''] == variables.after[''infra.homecluster.dev/power-off-command'']'
-      message: 'only the operator can set or change the annotation infra.homecluster.dev/power-off-command. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
-      reason: Forbidden
     - expression: '!(''infra.homecluster.dev/remembered-node'' in variables.after) || ''infra.homecluster.dev/remembered-node'' in variables.before && variables.before[''infra.homecluster.dev/remembered-node''] == variables.after[''infra.homecluster.dev/remembered-node'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/remembered-node. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
@@ -1844,6 +1841,9 @@ spec:
       reason: Forbidden
     - expression: '!(''infra.homecluster.dev/standing-request'' in variables.after) || ''infra.homecluster.dev/standing-request'' in variables.before && variables.before[''infra.homecluster.dev/standing-request''] == variables.after[''infra.homecluster.dev/standing-request'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/standing-request. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/power-off-command'' in variables.after) || ''infra.homecluster.dev/power-off-command'' in variables.before && variables.before[''infra.homecluster.dev/power-off-command''] == variables.after[''infra.homecluster.dev/power-off-command'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/power-off-command. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
   variables:
     - expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
