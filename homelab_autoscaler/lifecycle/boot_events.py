@@ -9,10 +9,12 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.meta import abbreviate
+from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.claim.sources import WAKE, describe_requester
 from homelab_autoscaler.claim.transitions import is_deleted_by_user
 from homelab_autoscaler.lifecycle.jobs.client import runs_power_driver
 from homelab_autoscaler.lifecycle.jobs.command import state_reporting_step, uses_wake_on_lan
+from homelab_autoscaler.lifecycle.jobs.spec import startup_job_name
 from homelab_autoscaler.lifecycle.rules import silence
 from homelab_autoscaler.lifecycle.rules.requests import RequestInput
 from homelab_autoscaler.phase.usable import drain_taint_time
@@ -63,6 +65,7 @@ class BootObserver:
         self.recheck_at: datetime | None = None
         for find in (
             self._find_lost_command,
+            self._find_unsent_startup,
             self._find_startup_answer,
             self._find_response if self._snapshot.is_running else self._find_silence,
             self._find_failed_boot,
@@ -92,6 +95,15 @@ class BootObserver:
         was_left_tainted = drained_at and drained_at <= (self._snapshot.slot.metadata.creation_timestamp or self._now)
         is_possible = self.boot.command.may_take_effect or was_left_tainted
         return events.ShutdownEnds(self._now, Outcome.UNKNOWN) if is_possible else None
+
+    def _find_unsent_startup(self) -> events.Event | None:
+        """A claim becomes `booting` before its Job is unsuspended, so one that ends while pending has sent nothing."""
+        claim, startup = self._snapshot.owning_claim, self.boot.startup
+        if claim is None or startup is None or not claim.deleting or claim.phase is not ClaimPhase.PENDING:
+            return None
+        is_own = startup.job_name == startup_job_name(claim.name, claim.uid)
+        has_job = any(job.name == startup.job_name for job in self._snapshot.jobs)
+        return events.StartupNotSent(self._now, claim.uid) if is_own and not has_job else None
 
     def _find_startup_answer(self) -> events.Event | None:
         slot, startup = self._snapshot.slot, self.boot.startup

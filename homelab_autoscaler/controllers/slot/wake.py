@@ -81,7 +81,7 @@ def _replace_job(
 ) -> Job | None:
     """Record the startup, and create its suspended Job. Return None if the name is still taken."""
     slot, name = snapshot.slot, _job_name(snapshot.slot)
-    event = replace(startup_event(snapshot, claim, name, deps.settings), is_repeat=True)
+    event = replace(startup_event(snapshot, claim, name, deps.settings), is_repeat=True, is_new_request=False)
     patch_slot_records(deps.client, slot, changes_for(slot, event))
     if finished is not None:
         deps.jobs.delete(finished)

@@ -9,16 +9,16 @@ from homelab_autoscaler.slot.boot.record import Silence, State
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.slot_objects import SlotObjects
 
 _DETECTION_TIME: Final = timedelta(minutes=1)
 """A machine has been silent for up to this long before Kubernetes or a probe notices."""
 _MAX_DOUBLINGS: Final = 4
 
 
-def forced_shutdown_at(snapshot: SlotSnapshot) -> datetime | None:
+def forced_shutdown_at(snapshot: SlotObjects) -> datetime | None:
     """Return when the silent machine gets its next forced shutdown, which may be now. None if it gets none."""
-    if snapshot.is_running or not snapshot.slot.spec.has_shutdown or _is_host_down(snapshot):
+    if snapshot.is_running or not snapshot.slot.spec.has_shutdown:
         return None
     if _is_forced_by_user(snapshot):
         return snapshot.now
@@ -31,7 +31,7 @@ def forced_shutdown_at(snapshot: SlotSnapshot) -> datetime | None:
     return command.ended_at + timedelta(seconds=snapshot.power_off_wait * 2**doublings)
 
 
-def _is_forced_by_user(snapshot: SlotSnapshot) -> bool:
+def _is_forced_by_user(snapshot: SlotObjects) -> bool:
     """Return whether a user has run `off --force` during the silence, and no Job has ended since."""
     boot, off = snapshot.boot, snapshot.keep_off
     if not snapshot.is_forced or off is None or off.forced_at is None:
@@ -43,15 +43,10 @@ def _is_forced_by_user(snapshot: SlotSnapshot) -> bool:
     return was_silent and (ended_at is None or ended_at < off.forced_at)
 
 
-def _may_shut_down_unasked(snapshot: SlotSnapshot) -> bool:
+def _may_shut_down_unasked(snapshot: SlotObjects) -> bool:
     """Return whether it is a node that may be on, and no person or guest is known to depend on it."""
     boot = snapshot.boot
     was_on = boot.startup is not None or (boot.since is not None and not boot.is_shut_down)
     may_be_on = was_on and boot.state in {State.STARTING, State.SILENT, State.NO_KUBELET}
     may_be_used = snapshot.has_owner or snapshot.is_host or boot.silence is Silence.IN_USE
     return may_be_on and snapshot.slot.spec.probe is None and not may_be_used
-
-
-def _is_host_down(snapshot: SlotSnapshot) -> bool:
-    """Return whether the machine is a dependent that is known to be off, under a host that may be its power device."""
-    return snapshot.boot.state is State.OFF and snapshot.silent_host != ""

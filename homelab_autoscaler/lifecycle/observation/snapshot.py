@@ -178,7 +178,9 @@ class SlotSnapshot(SlotObjects):
     def is_silent_shutdown_due(self) -> bool:
         """Whether the machine does not respond, and gets a forced shutdown all the same."""
         due_at = forced_shutdown_at(self) if self.is_forced_off else None
-        return due_at is not None and due_at <= self.now
+        if due_at is None or self.now < due_at:
+            return False
+        return not (self.boot.state is State.OFF and self.silent_host)  # The host may be its power device.
 
     @property
     def has_outlived_claim(self) -> bool:

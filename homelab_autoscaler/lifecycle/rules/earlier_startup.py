@@ -2,6 +2,8 @@
 
 from typing import TYPE_CHECKING
 
+from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
+
 if TYPE_CHECKING:
     from datetime import datetime
 
@@ -13,4 +15,7 @@ def earlier_startup_end(snapshot: SlotSnapshot) -> datetime | None:
     claim, startup = snapshot.owning_claim, snapshot.boot.startup
     if claim is None or not claim.is_starting_up or claim.status.power_requested_at:
         return None
-    return startup.until if startup and startup.claim_uid != claim.uid and snapshot.awaits_boot else None
+    if startup is None or startup.claim_uid == claim.uid or not snapshot.awaits_boot:
+        return None
+    is_job_lost = bool(startup.job_name) and all(job.name != startup.job_name for job in snapshot.jobs)
+    return None if is_job_lost and has_harmless_startup(snapshot.slot) else startup.until

@@ -20,6 +20,7 @@ from homelab_autoscaler.lifecycle.jobs.spec import startup_job_name
 from homelab_autoscaler.lifecycle.operation.transition import RequeueError, TransitionContext
 from homelab_autoscaler.lifecycle.operation.unsuspend import try_unsuspend, waiting_for_job_name
 from homelab_autoscaler.lifecycle.rules import conditions
+from homelab_autoscaler.lifecycle.rules.next_claim import has_new_user_request
 from homelab_autoscaler.lifecycle.rules.silence import boot_window, must_keep_relay_on
 from homelab_autoscaler.phase import Operation, describe_deletion
 from homelab_autoscaler.power.request import PowerAction
@@ -87,9 +88,8 @@ def startup_event(snapshot: SlotSnapshot, claim: NodeClaim, job_name: str, setti
     """Return the event to store before a Job sends a startup for this claim."""
     now, is_wake = snapshot.now.replace(microsecond=0), current_sources(claim) == {WAKE}
     requester = abbreviate(describe_requester(claim), MAX_TEXT_LENGTH)
-    return StartupSent(
-        now, Startup(now, now + boot_window(snapshot, settings), claim.uid, requester, is_wake, job_name)
-    )
+    startup = Startup(now, now + boot_window(snapshot, settings), claim.uid, requester, is_wake, job_name)
+    return StartupSent(now, startup, is_new_request=claim.is_applied or has_new_user_request(snapshot))
 
 
 def add_claim_finalizer(ctx: TransitionContext) -> None:

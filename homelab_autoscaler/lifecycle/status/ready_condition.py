@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import Severity, new_condition
 from homelab_api.v2alpha1 import PowerState, SlotCondition
+from homelab_autoscaler.lifecycle.rules.holds import grace_until
 from homelab_autoscaler.lifecycle.rules.left_on import is_left_on
 from homelab_autoscaler.lifecycle.rules.pause import unusable_node_wait
 from homelab_autoscaler.lifecycle.rules.silence import PROBE_FAILED
@@ -48,6 +49,8 @@ def is_in_intended_state(snapshot: SlotSnapshot) -> bool:
     if snapshot.power is PowerState.ON and snapshot.activity.due_since and snapshot.activity.recently_used:
         return True
     if snapshot.power is PowerState.ON and (unusable_node_wait(snapshot) or snapshot.return_grace_until):
+        return True
+    if snapshot.power is PowerState.ON and snapshot.live_claim is None and grace_until(snapshot):
         return True
     record = snapshot.stored_requests
     if snapshot.power is PowerState.OFF and record.is_requested_by_user and not snapshot.is_kept_from_pods:

@@ -24,10 +24,12 @@ class StartupSent(Event):
     Attributes:
         startup: What to remember about it.
         is_repeat: It only repeats a harmless startup.
+        is_new_request: A user has requested the machine since its last claim.
     """
 
     startup: Startup
     is_repeat: bool = False
+    is_new_request: bool = False
 
 
 @dataclass(frozen=True)

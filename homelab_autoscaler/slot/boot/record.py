@@ -214,8 +214,8 @@ class Boot(RecordWithDefaults):
     """When the machine stopped responding."""
     silence: Silence | None = None
     """How it went silent. Absent while the machine responds, and after the operator's power-off."""
-    has_failed_boot: Flag = False
-    """A boot has failed since then."""
+    failed_at: Time | None = None
+    """When its last boot failed. A startup for a new request removes this."""
     device: DevicePower | None = None
     """What the power device has reported since then. Absent until it was asked."""
     device_at: Time | None = None
@@ -239,6 +239,11 @@ class Boot(RecordWithDefaults):
     def is_outside(self) -> bool:
         """Whether a person or the machine itself may have caused this boot."""
         return self.origin not in {None, Origin.OPERATOR}
+
+    @property
+    def has_failed_boot(self) -> bool:
+        """Whether the machine has not responded to a startup, and no new request has started it since."""
+        return self.failed_at is not None
 
     @property
     def is_shut_down(self) -> bool:

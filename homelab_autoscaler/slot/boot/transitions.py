@@ -4,6 +4,7 @@ The first row whose event, state and condition match applies. Without such a row
 """
 
 from dataclasses import dataclass, replace
+from datetime import timedelta
 from functools import reduce
 from typing import TYPE_CHECKING, Any, Final
 
@@ -42,6 +43,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from homelab_api.v2alpha1 import Node
+
+_RETRY_WINDOW: Final = timedelta(hours=1)
+"""A startup within this time of a failed boot is a retry. That is longer than the pause after three failures."""
 
 
 # Conditions
@@ -132,7 +136,8 @@ def nothing(boot: Boot, _event: Event) -> Boot:
 
 def store_startup(boot: Boot, event: StartupSent) -> Boot:
     """Store the startup."""
-    return replace(boot, startup=event.startup)
+    is_retry = boot.failed_at and not event.is_new_request and event.at - boot.failed_at < _RETRY_WINDOW
+    return replace(boot, startup=event.startup, failed_at=boot.failed_at if is_retry else None)
 
 
 def forget_startup(boot: Boot, _event: Event) -> Boot:
@@ -179,7 +184,7 @@ def store_failed_boot(boot: Boot, event: BootFails) -> Boot:
         startup=replace(boot.startup, claim_uid=""),
         silent_since=boot.silent_since if boot.silence else boot.startup.at,
         silence=boot.silence or Silence.UNEXPLAINED,
-        has_failed_boot=True,
+        failed_at=event.at,
     )
     return replace(failed, device=None, device_at=event.at) if boot.state is State.STARTING else failed
 
@@ -240,7 +245,7 @@ def _without_silence(boot: Boot) -> Boot:
         startup=None,
         silent_since=None,
         silence=None,
-        has_failed_boot=False,
+        failed_at=None,
         device=None,
         device_at=None,
         checked_at=None,

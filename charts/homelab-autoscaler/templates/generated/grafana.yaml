@@ -90,7 +90,7 @@ data:
           "id": 2,
           "type": "stat",
           "title": "Requested",
-          "description": "`homelab_autoscaler_group_claims`: Active claims that are not being deleted, by claim source: IncreaseSize, Manual, Script, PowerTest, Schedule, Adopt, ManualPowerOn, WakeOnDemand, Maintenance, Rollout, Dependency, DeleteNodes, DecreaseTargetSize.",
+          "description": "`homelab_autoscaler_group_claims`: Active claims that are not being deleted, by claim source: IncreaseSize, Manual, Script, PowerTest, Schedule, Adopt, ManualPowerOn, Wake, WakeOnDemand, Maintenance, Rollout, Dependency, DeleteNodes, DecreaseTargetSize.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -328,7 +328,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "count(max by (group, slot) (homelab_autoscaler_slot_condition{job=~\"$job\",group=~\"$group\",condition=~\"UnknownGroup|InvalidSlot|Exhausted|ShutdownPending|JobFailed|PowerUnknown|PowerFlapping|PowersOnByItself|PowerMismatch|NeedsHuman|Protected|AnnotationUnreadable|RequestDenied|WrongMachine|SharedProviderId|MaintenanceBootFailed|MaintenanceBlocked|TokenNotMounted|AgentNotReady|DrainBlocked\"})) or 0 * sum(max by (group, phase) (homelab_autoscaler_group_slots{job=~\"$job\",group=~\"$group\",phase=~\"off\"}))",
+              "expr": "count(max by (group, slot) (homelab_autoscaler_slot_condition{job=~\"$job\",group=~\"$group\",condition=~\"UnknownGroup|InvalidSlot|Exhausted|JobFailed|PowerUnknown|PowerFlapping|PowersOnByItself|PowerMismatch|NeedsHuman|Protected|AnnotationUnreadable|RequestDenied|WrongMachine|SharedProviderId|MaintenanceBootFailed|MaintenanceBlocked|TokenNotMounted|AgentNotReady|DrainBlocked\"})) or 0 * sum(max by (group, phase) (homelab_autoscaler_group_slots{job=~\"$job\",group=~\"$group\",phase=~\"off\"}))",
               "legendFormat": "With problems",
               "instant": true,
               "range": false
@@ -487,7 +487,7 @@ data:
           "id": 10,
           "type": "timeseries",
           "title": "Active claims by source",
-          "description": "`homelab_autoscaler_group_claims`: Active claims that are not being deleted, by claim source: IncreaseSize, Manual, Script, PowerTest, Schedule, Adopt, ManualPowerOn, WakeOnDemand, Maintenance, Rollout, Dependency, DeleteNodes, DecreaseTargetSize.",
+          "description": "`homelab_autoscaler_group_claims`: Active claims that are not being deleted, by claim source: IncreaseSize, Manual, Script, PowerTest, Schedule, Adopt, ManualPowerOn, Wake, WakeOnDemand, Maintenance, Rollout, Dependency, DeleteNodes, DecreaseTargetSize.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -539,7 +539,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "max by (group, slot, condition) (homelab_autoscaler_slot_condition{job=~\"$job\",group=~\"$group\",condition=~\"UnknownGroup|InvalidSlot|Exhausted|ShutdownPending|JobFailed|PowerUnknown|PowerFlapping|PowersOnByItself|PowerMismatch|NeedsHuman|Protected|AnnotationUnreadable|RequestDenied|WrongMachine|SharedProviderId|MaintenanceBootFailed|MaintenanceBlocked|TokenNotMounted|AgentNotReady|DrainBlocked\"})",
+              "expr": "max by (group, slot, condition) (homelab_autoscaler_slot_condition{job=~\"$job\",group=~\"$group\",condition=~\"UnknownGroup|InvalidSlot|Exhausted|JobFailed|PowerUnknown|PowerFlapping|PowersOnByItself|PowerMismatch|NeedsHuman|Protected|AnnotationUnreadable|RequestDenied|WrongMachine|SharedProviderId|MaintenanceBootFailed|MaintenanceBlocked|TokenNotMounted|AgentNotReady|DrainBlocked\"})",
               "legendFormat": "{{ "{{" }}group}}/{{ "{{" }}slot}} {{ "{{" }}condition}}",
               "instant": false,
               "range": true
