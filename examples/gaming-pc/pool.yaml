@@ -31,3 +31,8 @@ spec:
         user: autoscaler
         secretName: desktops-ssh
         hostKey: ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIKF4GWIgh+6VVH65oN8rd/86s24rV/KM79fwxGWshre2
+  activityCheck:  # keeps the PC on while you use it. Without it, only `off` powers the PC off
+    ssh:
+      host: 192.0.2.41
+      secretName: desktops-activity-check
+      hostKey: ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIKF4GWIgh+6VVH65oN8rd/86s24rV/KM79fwxGWshre2
