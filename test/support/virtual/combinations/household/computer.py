@@ -3,16 +3,27 @@
 import math
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from homelab_api.meta import parse_duration
 from homelab_simulation.machines.machine import MANUAL_SENDER
 from homelab_simulation.machines.spec import Power
+from kube_sandbox.apimachinery import objects
+from virtual.combinations.household.world import BOOT_WINDOW, SILENT_SECONDS, Period
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from homelab_simulation.machines.machine import Machine
     from virtual.combinations.household.script import Script
+    from virtual.combinations.household.world import World
+
+_USUAL_BOOT_SECONDS: Final = 60
+_FORCE_SECONDS: Final = 900
+"""`off --force` ends after this long without a command."""
+_NOTICE_SECONDS: Final = 20
+"""A shorter response may go unnoticed."""
+_DEFAULT_IDLE_TIMEOUT: Final = "10m"
+_DEFAULT_KEEP_FOR: Final = "2h"
 
 
 class Fault(StrEnum):
@@ -34,23 +45,37 @@ class ProbeFault(StrEnum):
     NOT_READY = "its service is not ready"
 
 
-@dataclass
-class Boot:
-    """One boot of a machine. A standalone machine also begins a new one whenever it responds to its probe again.
+@dataclass(frozen=True)
+class Pod:
+    """An unfinished pod of the person's workloads.
 
     Attributes:
-        woken_at: When a driver began it. It is infinite for any other boot.
-        kept_since: When its `manualPowerOn.keepFor` began, unless the user has ended that time.
-        is_owners: The machine has an owner, and may be reclaimed whenever nothing requests it.
-        is_reboot_under_claim: It continues the previous boot, provided that a request lasts until it is seen.
-        is_seen: The machine has responded for long enough that the operator knows this boot.
+        node: The machine that it is bound to. None if it is pending, or on a node without a slot.
+        mounts_share: It mounts a share of the standalone machine.
     """
 
-    woken_at: float = math.inf
-    kept_since: float = -math.inf
-    is_owners: bool = False
-    is_reboot_under_claim: bool = False
-    is_seen: bool = False
+    workload: str
+    is_bound: bool = False
+    node: Computer | None = None
+    is_running: bool = False
+    is_deleting: bool = False
+    ignores_cordon: bool = False
+    mounts_share: bool = False
+
+
+@dataclass(frozen=True)
+class Display:
+    """What `status` shows about a machine.
+
+    Attributes:
+        status: The column STATUS.
+        text: The reason next to it.
+        causes: The name of each request, delay and condition that is shown, such as `Manual` or `InUse`.
+    """
+
+    status: str = ""
+    text: str = ""
+    causes: frozenset[str] = frozenset()
 
 
 @dataclass(eq=False)
@@ -60,93 +85,149 @@ class Computer:
     Attributes:
         pool: The spec of its Group.
         slot: The spec of its slot.
-        inhibited_until: A long command holds a systemd inhibitor until then.
-        copying_until: The person copies files to it until then, without a login or an inhibitor.
-        in_use_since: When the current period of use began.
-        answered_in_use: Its activity check has reported use, and neither an idle answer nor a power-off has followed.
-        check_failed: The last run of its activity check gave no answer.
-        confirmed_logins: The person has allowed the running power test to end logins.
-        drivers: When each running driver started, by its action, such as "off".
-        kill_startup: Its next startup Job is killed after it has sent its command.
-        has_power_off: The machine has accepted a driver's power-off in this boot.
-        reboots: It boots again by itself after each power-off by a driver.
-        was_shut_down: It is off because of a driver's power-off.
-        is_watched: A shutdown Job has sent its command, and waits until the machine is off.
-        unproven_at: When the last shutdown Job ended that sent a command and left its effect open.
-        appeared_at: When it last came up without a driver. None after a driver's boot.
-        with_owner: It may be reclaimed for its owner now.
-        claimed_until: The end of the user's setting "on".
-        kept_off_until: The end of the user's setting "off". At most one of the two is in the future.
-        forced_until: When the force of `off --force` ended. It is infinite during the forced boot.
-        scripts: Each `run -- COMMAND` that waits for it or is running.
-        may_be_restored: A power test or a power cut has interrupted a request that does not otherwise wake it.
-        sleeps_after: The seconds after each boot at which its own timer suspends it, unless it is in use.
-        ordered_off: A power test has asked for a power-off that no pod may stop, and it has not happened yet.
-        window: The start and the end of its schedule's only window.
-        mode: The mode of its schedule.
-        adopted: It was running when its slot was created, and the person has not released it.
-        untested: It waits for its first power test.
-        workloads: The API path of each Job and Deployment that was created for it, by name.
         host: The machine that it depends on.
         dependents: The machines that depend on it.
+
+        outage_until: Its network is down until then, whatever the person does.
+        has_dead_kubelet: Only its kubelet has stopped.
+        disk_check_seconds: Its next boot checks its disks for this long.
+        boot_seconds: How long its current or last boot takes.
+        reboots: It boots again by itself after each power-off by a driver.
+        sleeps_after: The seconds after each boot at which its own timer suspends it, unless it is in use.
+        kill_startup: Its next startup Job is killed after it has sent its command.
+
+        inhibited_until: A long command holds a systemd inhibitor until then.
+        copying_until: The person copies files to it until then, without a login or an inhibitor.
         foreign_guest_since: When the person started a guest without a slot, if that is running.
+        answered_in_use: The last answer of its activity check reported the current use.
+        check_failed: The last run of its activity check gave no answer.
+
+        on_until: The end of the mode `on`.
+        off_until: The end of the mode `off`. At most one of the two is in the future.
+        forced_at: When the person last ran `off --force`.
+        forced_until: When that force ends.
+        woken_at: When the person last ran `wake`.
+        returned_at: When the person last ran `return`.
+        scripts: Each `run -- COMMAND` that waits for it or is running.
+        ordered_off: A power test has asked for a power-off that no pod may stop, and it has not happened yet.
+        confirmed_logins: The person has allowed the running power test to end logins.
+        window: The start and the end of its schedule's only window.
+        mode: The mode of its schedule.
+        adopted: It was running when its slot was created, and the person has not run `auto`.
+        untested: It waits for its first power test.
+        workloads: The API path of each Job and Deployment that was created for it, by name.
+
+        drivers: When each running driver started, by its action, such as "off".
+        has_power_off: It has accepted a driver's power-off in this boot.
+        was_shut_down: It is off because of a driver's power-off.
+        is_watched: A shutdown Job has sent its command, and waits until the machine is off.
+        started_by_driver: A driver has powered it on, and it has had power since.
+        power_on_at: When a driver last powered it on.
+        power_off_at: When a driver's power-off command last arrived, whether or not the machine obeyed.
+        shutdown_times: When each shutdown Job began.
+        shutdown_failed_at: When a shutdown Job last failed, or left the machine on.
+        unproven_at: When the last shutdown Job ended that may have sent a command and left its effect open.
+        startup_failed_at: When a startup Job last failed.
+
+        changed_at: When its power state last changed.
+        powered_since: When it last got power.
+        up_at: When it last finished a boot or a resume.
+        booted_at: When it last finished a boot.
+        heartbeat: When it has had a heartbeat.
+        use: When it was in use.
+        undrained: When it took pods, or a pod was bound to it.
+        working_device: When its power device could report its state.
+        working_check: When its activity check could answer.
+
+        node: Its Node, of which the judges read only what the scheduler reads.
+        pods: The pods that need it, by name.
+        display: What the user sees. Only the rule about the reason that is shown may read this.
     """
 
+    world: World
     machine: Machine
     pool: JsonObject
     slot: JsonObject
+    host: Computer | None = None
+    dependents: list[Computer] = field(default_factory=list)
+
+    # Faults
     plugged_in: bool = True
+    outage_until: float | None = None
+    has_dead_kubelet: bool = False
+    disk_check_seconds: float = 0
+    boot_seconds: float = 0
+    fault: Fault | None = None
+    probe_fault: ProbeFault | None = None
+    reboots: bool = False
+    sleeps_after: float = math.inf
+    kill_startup: bool = False
+
+    # Use
     logged_in: bool = False
     inhibited_until: float = 0
     copying_until: float = 0
-    in_use_since: float = 0
+    foreign_guest_since: float | None = None
     answered_in_use: bool = False
     check_failed: bool = False
-    confirmed_logins: bool = False
-    fault: Fault | None = None
-    drivers: dict[str, float] = field(default_factory=dict)
-    kill_startup: bool = False
-    has_power_off: bool = False
-    reboots: bool = False
-    was_shut_down: bool = False
-    is_watched: bool = False
-    unproven_at: float | None = None
-    appeared_at: float | None = None
-    boot: Boot = field(default_factory=Boot)
-    with_owner: bool = False
-    reclaimed: bool = False
-    claimed_until: float = 0
-    kept_off_until: float = -math.inf
+
+    # What the person has asked for
+    on_until: float = -math.inf
+    off_until: float = -math.inf
+    forced_at: float = -math.inf
     forced_until: float = -math.inf
+    woken_at: float = -math.inf
+    reclaimed: bool = False
+    returned_at: float = -math.inf
     scripts: list[Script] = field(default_factory=list)
-    may_be_restored: bool = False
-    sleeps_after: float = math.inf
-    ordered_off: bool = False
     under_test: bool = False
+    ordered_off: bool = False
+    confirmed_logins: bool = False
     window: tuple[float, float] | None = None
     mode: str = ""
     adopted: bool = True
     untested: bool = False
     workloads: dict[str, str] = field(default_factory=dict)
-    probe_fault: ProbeFault | None = None
-    host: Computer | None = None
-    dependents: list[Computer] = field(default_factory=list)
-    foreign_guest_since: float | None = None
+
+    # What has arrived over the network
+    drivers: dict[str, float] = field(default_factory=dict)
+    has_power_off: bool = False
+    was_shut_down: bool = False
+    is_watched: bool = False
+    started_by_driver: bool = False
+    power_on_at: float = -math.inf
+    power_off_at: float = -math.inf
+    shutdown_times: list[float] = field(default_factory=list)
+    shutdown_failed_at: float = -math.inf
+    unproven_at: float | None = None
+    startup_failed_at: float = -math.inf
+
+    # Its past
+    changed_at: float = -math.inf
+    powered_since: float = -math.inf
+    up_at: float = -math.inf
+    booted_at: float = -math.inf
+    heartbeat: Period = field(default_factory=Period)
+    use: Period = field(default_factory=Period)
+    undrained: Period = field(default_factory=Period)
+    working_device: Period = field(default_factory=Period)
+    working_check: Period = field(default_factory=Period)
+
+    # The cluster
+    node: JsonObject | None = None
+    pods: dict[str, Pod] = field(default_factory=dict)
+    display: Display = field(default_factory=Display)
 
     def __post_init__(self) -> None:
+        self._power = self.machine.power
+        self._is_resuming = False
         self.machine.on_change(self._on_power_change)
+
+    # Configuration
 
     @property
     def name(self) -> str:
         return self.machine.name
-
-    @property
-    def is_up(self) -> bool:
-        return self.machine.power is Power.UP
-
-    @property
-    def is_reachable(self) -> bool:
-        return self.is_up and self.plugged_in
 
     @property
     def is_standalone(self) -> bool:
@@ -162,102 +243,290 @@ class Computer:
         return self.is_virtual or "ipmi" in self.slot["power"]
 
     @property
+    def has_check(self) -> bool:
+        return bool(self.slot.get("activityCheck"))
+
+    @property
+    def has_owner(self) -> bool:
+        return "killIfCommands" in self.slot
+
+    @property
+    def waits_for_off(self) -> bool:
+        """Whether only `off` or a forced shutdown may power it off, because nothing else protects a person."""
+        return (self.is_standalone or self.has_owner) and not self.has_check
+
+    @property
+    def wakes_on_demand(self) -> bool:
+        return "wakeOnDemand" in self.pool
+
+    @property
+    def idle_timeout(self) -> float:
+        return to_seconds(self.pool.get("wakeOnDemand", {}).get("idleTimeout", _DEFAULT_IDLE_TIMEOUT))
+
+    @property
+    def keep_for(self) -> float:
+        if manual_power_on := self.pool.get("manualPowerOn"):
+            return to_seconds(manual_power_on["keepFor"])
+        return self.idle_timeout if self.has_check else to_seconds(_DEFAULT_KEEP_FOR)
+
+    @property
     def guests(self) -> list[Computer]:
         """Its virtual machines that have a slot."""
         return [each for each in self.dependents if each.is_virtual]
-
-    @property
-    def resumes_boot(self) -> bool:
-        """Whether a power-on continues the current boot. A probe cannot tell a resume from a boot."""
-        return self.machine.is_suspended and not self.is_standalone
-
-    @property
-    def kept_until(self) -> float:
-        """The end of `manualPowerOn.keepFor` in this boot."""
-        keep_for = (self.pool.get("manualPowerOn") or {}).get("keepFor", "0s")
-        return self.boot.kept_since + parse_duration(keep_for).total_seconds()
 
     @property
     def probe(self) -> tuple[str, JsonObject]:
         """The method and the correct target of its probe."""
         return next(item for item in self.slot["probe"].items() if item[0] in {"tcpSocket", "httpGet"})
 
+    # State
+
+    @property
+    def is_up(self) -> bool:
+        return self.machine.power is Power.UP
+
+    @property
+    def is_booting(self) -> bool:
+        return self.machine.power is Power.BOOTING
+
+    @property
+    def is_booting_slowly(self) -> bool:
+        """Whether it is in a firmware update, a disk check or a slow reboot."""
+        return self.is_booting and self.boot_seconds > _USUAL_BOOT_SECONDS
+
+    @property
+    def is_stopping(self) -> bool:
+        return self.machine.power is Power.STOPPING
+
+    @property
+    def is_hung(self) -> bool:
+        return self.machine.power is Power.CRASHED
+
+    @property
+    def is_reachable(self) -> bool:
+        return self.is_up and self.plugged_in
+
     @property
     def is_visible(self) -> bool:
-        """Whether the cluster can see the machine while it is up."""
-        return self.plugged_in and self.probe_fault in {None, ProbeFault.NOT_READY}
+        """Whether its kubelet or its probe works while it is up."""
+        return self.plugged_in and not self.has_dead_kubelet and self.probe_fault in {None, ProbeFault.NOT_READY}
+
+    @property
+    def has_heartbeat(self) -> bool:
+        """Whether its kubelet sends heartbeats, or its probe succeeds."""
+        return self.is_up and self.is_visible
+
+    @property
+    def is_check_working(self) -> bool:
+        return self.has_check and self.is_reachable and self.fault is not Fault.CHECK
+
+    @property
+    def is_device_working(self) -> bool:
+        is_cut_off = self.is_virtual and not self.host.is_reachable
+        return self.has_power_device and not is_cut_off and self.fault not in {Fault.LOGIN, Fault.CONNECTION}
+
+    @property
+    def responds_only_to_check(self) -> bool:
+        """Whether it counts as responding although its kubelet is dead."""
+        if not self.has_dead_kubelet or self.has_owner or self.dependents:
+            return False
+        return self.is_check_working and self.world.now >= self.heartbeat.last_at + BOOT_WINDOW
+
+    @property
+    def was_noticeably_on(self) -> bool:
+        """Whether it has had power ever since a heartbeat that the operator could notice."""
+        if not self.machine.is_on or self.heartbeat.began_at < self.powered_since:
+            return False
+        return self.world.noticeable_at(self.heartbeat.began_at) + _NOTICE_SECONDS <= self.heartbeat.last_at
+
+    @property
+    def is_reported_on(self) -> bool:
+        """Whether it is on, and its device has worked ever since the operator had a reason to ask."""
+        if self.was_noticeably_on:
+            return self.working_device.since <= self.heartbeat.last_at
+        return self.started_by_driver and self.working_device.since <= self.powered_since
 
     @property
     def has_fault(self) -> bool:
         """Whether a startup or a shutdown may fail now."""
-        is_slow = self.machine.power is Power.BOOTING and self.machine.behaviour.boot_seconds > 60
-        return bool(self.fault or self.probe_fault or is_slow or not self.plugged_in)
+        return bool(self.fault or self.probe_fault or self.is_booting_slowly or self.is_hung or not self.is_visible)
 
     @property
     def can_start_guest(self) -> bool:
         return self.is_up and not self.has_power_off
 
-    def is_in_use(self, now: float, *, ignore_logins: bool = False) -> bool:
-        return (self.logged_in and not ignore_logins) or now < max(self.inhibited_until, self.copying_until)
+    @property
+    def has_running_guest(self) -> bool:
+        return self.foreign_guest_since is not None or any(guest.machine.is_on for guest in self.guests)
 
-    def clear_setting(self, now: float) -> None:
-        """End the user's setting, whether that is on or off."""
-        self.claimed_until = 0
-        self.kept_off_until, self.forced_until = min(self.kept_off_until, now), min(self.forced_until, now)
+    @property
+    def accepts_pods(self) -> bool:
+        """Whether a new pod would run on it. For a standalone machine, whether a pod can reach it."""
+        if self.is_standalone:
+            return self.is_reachable
+        if self.node is None or self.node["spec"].get("unschedulable") or not self.has_heartbeat:
+            return False
+        tolerated = {taint["key"] for taint in self.pool.get("nodeTaints", ())}
+        taints = self.node["spec"].get("taints") or ()
+        return all(taint["effect"] == "PreferNoSchedule" or taint["key"] in tolerated for taint in taints)
 
-    def set_off(self, until: float) -> None:
-        """Apply the user's setting "off". It ends `keepFor` only for a boot that began earlier."""
-        self.kept_off_until = until
-        if self.boot.is_seen:
-            self.boot.kept_since = -math.inf
+    @property
+    def has_ready_node(self) -> bool:
+        conditions = objects.status(self.node).get("conditions", ()) if self.node else ()
+        return any((entry["type"], entry["status"]) == ("Ready", "True") for entry in conditions)
 
-    def begin_boot_without_claim(self, at: float) -> None:
-        self.appeared_at, self.with_owner = at, "killIfCommands" in self.slot
-        self.boot = Boot(kept_since=at, is_owners=self.with_owner)
+    def is_in_use(self, *, ignore_logins: bool = False) -> bool:
+        if self.logged_in and not ignore_logins:
+            return True
+        return self.world.now < max(self.inhibited_until, self.copying_until)
 
-    def begin_use(self, now: float) -> None:
-        if not self.is_in_use(now):
-            self.in_use_since = now
+    # Changes
+
+    def sample(self) -> None:
+        """Extend or end the periods of its past."""
+        now = self.world.now
+        self.heartbeat.update(now, is_true=self.has_heartbeat)
+        self.use.update(now, is_true=self.is_in_use())
+        has_pods = any(pod.node is self for pod in self.pods.values())
+        self.undrained.update(now, is_true=has_pods or self.accepts_pods)
+        self.working_device.update(now, is_true=self.is_device_working)
+        self.working_check.update(now, is_true=self.is_check_working)
+        if self.has_heartbeat and self.world.is_operator_running and self._has_booted_since(self.forced_at):
+            self.end_force()
+
+    def _has_booted_since(self, time: float) -> bool:
+        """A probe shows a boot only if it has failed for a while, which needs a running operator."""
+        if not self.is_standalone:
+            return self.booted_at > time
+        down_since = max(self.heartbeat.previous_end, self.world.operator_since)
+        return self.heartbeat.began_at > max(time, down_since + SILENT_SECONDS)
+
+    def set_auto(self) -> None:
+        self.on_until = -math.inf
+        self.off_until = min(self.off_until, self.world.now)
+        self.end_force()
+
+    def set_on(self, until: float) -> None:
+        self.set_auto()
+        self.on_until = until
+        self.ordered_off = False
+
+    def set_off(self, until: float, *, force: bool = False) -> None:
+        self.set_auto()
+        self.off_until = until
+        if force:
+            self.forced_at = self.world.now
+            self.forced_until = self.world.noticeable_at(self.forced_at) + _FORCE_SECONDS
+
+    def extend_force(self) -> None:
+        """Note that a shutdown Job is active, so the time without a command begins again."""
+        if self.world.now < self.forced_until:
+            self.forced_until = self.world.noticeable_at(self.world.now) + _FORCE_SECONDS
+
+    def end_force(self) -> None:
+        self.forced_until = min(self.forced_until, self.world.now)
+
+    def power_on(self, sender: str, boot_seconds: float | None = None) -> None:
+        """Start a boot or a resume, unless the machine is on."""
+        if not self.machine.is_on:
+            self.started_by_driver = sender != MANUAL_SENDER
+            self.boot_seconds = boot_seconds or self.machine.spec.behaviour.boot_seconds
+            if not self.machine.is_suspended:
+                self._add_disk_check()
+        self.command("on", sender, firmware_delay=0, boot_seconds=self.boot_seconds)
+
+    def reboot(self, seconds: float) -> None:
+        self.has_dead_kubelet = False
+        self.boot_seconds = seconds
+        self._add_disk_check()
+        self._set_behaviour({"boot_seconds": self.boot_seconds})
+        self._end_sessions()
+        self.machine.reboot()
+
+    def _add_disk_check(self) -> None:
+        self.boot_seconds += self.disk_check_seconds
+        self.disk_check_seconds = 0
 
     def command(self, command: str, sender: str, **behaviour: Any) -> None:
         """Start a boot or a shutdown. `behaviour` applies only to this one."""
         self._set_behaviour(behaviour)
         self.machine.command(command, sender)
 
-    def reboot(self, seconds: float) -> None:
-        self._set_behaviour({"boot_seconds": seconds})
-        self.end_sessions()
-        self.forced_until = -math.inf
-        self.machine.reboot()
-
     def lose_power(self) -> None:
         if self.machine.is_on:  # The monitors need a command that explains the change.
             self.command("off", MANUAL_SENDER)
-        self.end_sessions()
+        self._end_sessions()
+        self.has_dead_kubelet = False
         self.machine.cut_power()
+
+    def hang(self) -> None:
+        self._end_sessions()
+        self.has_dead_kubelet = False
+        self.machine.crash()
 
     def set_cable(self, *, plugged_in: bool) -> None:
         self.plugged_in = plugged_in
-        self.machine.set_behaviour(self.machine.behaviour.with_changes({"kubelet_hung": not plugged_in}))
+        self._update_kubelet()
+
+    def set_kubelet(self, *, is_dead: bool) -> None:
+        self.has_dead_kubelet = is_dead
+        self._update_kubelet()
+
+    def _update_kubelet(self) -> None:
+        self.machine.set_behaviour(self.machine.behaviour.with_changes(self._kubelet_behaviour()))
 
     def _set_behaviour(self, changes: JsonObject) -> None:
         usual = self.machine.spec.behaviour
-        self.machine.set_behaviour(usual.with_changes(changes | {"kubelet_hung": not self.plugged_in}))
+        self.machine.set_behaviour(usual.with_changes(changes | self._kubelet_behaviour()))
+
+    def _kubelet_behaviour(self) -> JsonObject:
+        return {"kubelet_hung": self.has_dead_kubelet or not self.plugged_in}
 
     def _on_power_change(self, machine: Machine) -> None:
+        self.changed_at = self.world.now
+        if self._power is Power.OFF:
+            self.powered_since = self.changed_at
+        self._power = machine.power
         self.was_shut_down = machine.power is Power.OFF and self.has_power_off
-        if machine.power is Power.BOOTING and not machine.is_suspended:  # A resumed machine may still power off.
-            self.unproven_at = None
-        if machine.power in {Power.OFF, Power.BOOTING}:
-            self.ordered_off &= not self.has_power_off
-            self.has_power_off = False
-            self.answered_in_use &= self.logged_in  # A session survives only a suspend.
-        if machine.power is Power.OFF and (self.is_standalone or not machine.behaviour.suspends):
-            self.forced_until = -math.inf
-        if machine.power is Power.UP and not self.ordered_off and not self.probe_fault:  # Otherwise the boot fails.
-            self.may_be_restored = self.under_test
-        if machine.power is Power.STOPPING and not machine.behaviour.suspends:
-            self.end_sessions()
+        match machine.power:
+            case Power.BOOTING:
+                self._on_boot()
+            case Power.UP:
+                self._on_up()
+            case Power.STOPPING if not machine.behaviour.suspends:
+                self._end_sessions()
+            case Power.OFF:
+                self._on_off()
+        self.heartbeat.update(self.changed_at, is_true=self.has_heartbeat)
 
-    def end_sessions(self) -> None:
-        self.logged_in, self.inhibited_until, self.copying_until = False, 0, 0
+    def _on_boot(self) -> None:
+        self._is_resuming = self.machine.is_suspended
+        if not self._is_resuming:  # A resumed machine may still act on an earlier command.
+            self.unproven_at = None
+        self._forget_power_off()
+
+    def _on_up(self) -> None:
+        self.up_at = self.changed_at
+        if not self._is_resuming:
+            self.booted_at = self.changed_at
+
+    def _on_off(self) -> None:
+        self.started_by_driver = False
+        if not self.machine.is_suspended:
+            self.has_dead_kubelet = False
+        self._forget_power_off()
+
+    def _forget_power_off(self) -> None:
+        if self.has_power_off:
+            self.ordered_off = False
+        self.has_power_off = False
+
+    def _end_sessions(self) -> None:
+        self.logged_in = False
+        self.answered_in_use = False
+        self.inhibited_until = 0
+        self.copying_until = 0
+
+
+def to_seconds(duration: str) -> float:
+    return parse_duration(duration).total_seconds()

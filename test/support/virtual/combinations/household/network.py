@@ -20,7 +20,7 @@ from homelab_autoscaler.power.run import execute_request
 from homelab_autoscaler.power.transport.network import NetworkInterface
 from homelab_simulation.machines.spec import Power
 from virtual import drivers
-from virtual.combinations.household.computer import Boot, Fault
+from virtual.combinations.household.computer import Fault
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -32,6 +32,7 @@ if TYPE_CHECKING:
 _INTERFACE: Final = NetworkInterface(2, "eth0", "", flags=0x1043, addresses=(IPv4Interface("192.0.2.2/24"),))
 _DENIAL: Final = b"Call to PowerOff failed: Access denied"
 _INHIBITORS: Final = b'{"type":"a(ssssuu)","data":[[["shutdown","APT","APT is installing","block",0,812]]]}'
+_IPMI_POWER_DOWN: Final = 0
 _IPMI_POWER_UP: Final = 1
 _PROXMOX_TASK: Final = "UPID:pve:1:qmshutdown"
 _SSH_DOWN_SECONDS: Final = 60
@@ -68,30 +69,42 @@ class Network(threading.local):
             yield
 
     def _run_driver(self, request: PowerRequest, context: DriverContext) -> Any:
-        self._clock, self._job, action = context.clock, context.job_name, request.action.value
+        self._clock, self._job = context.clock, context.job_name
+        self._action = action = request.action.value
         self._clock.request("wait", 0)  # Until its first call, the thread runs at the same time as the event loop.
         candidates = (each for each in self._household.machines if self._job.startswith(each.name))
         self._computer = computer = max(candidates, key=lambda each: len(each.name))
         computer.drivers[action] = self._started_at = self._cluster.seconds
+        if action == "off":
+            computer.shutdown_times.append(self._started_at)
+            computer.extend_force()
         try:
             code, text = execute_request(request, context)
         except _JobKilled:
             code, text = drivers.SIGKILL_EXIT_CODE, "killed"
         computer.drivers.pop(action, None)
-        computer.is_watched &= action != "off"
-        # A stopped Job is deleted together with its result.
-        if action == "off" and (context.was_stopped or (self._sent and (code or computer.machine.is_on))):
-            computer.unproven_at = self._cluster.seconds
-        if action == "off" and not (code or computer.machine.is_on):
-            computer.boot.is_seen = False  # After a successful shutdown Job, even a resume is a new boot.
-        # A wake Job only repeats the command of a boot.
-        if action == "on" and not self._job.endswith("-wake") and not context.was_stopped:
-            self._household.judges[computer.name].on_startup_end(has_failed=bool(code))
+        if action == "off":
+            self._on_shutdown_end(has_failed=bool(code), was_stopped=context.was_stopped)
+        elif action == "on" and code and not context.was_stopped:
+            computer.startup_failed_at = self._cluster.seconds
         if self._unused_packet is not None:
             self._cluster.record.add(self._unused_packet)
         if code:
             self._household.note(f"    job {self._job} exits with code {code:d}: {text[:70]}")
         return code, text
+
+    def _on_shutdown_end(self, *, has_failed: bool, was_stopped: bool) -> None:
+        computer, now = self._computer, self._cluster.seconds
+        computer.is_watched = False
+        computer.extend_force()
+        has_succeeded = not has_failed and not computer.machine.is_on
+        if has_succeeded:
+            computer.end_force()
+        else:
+            computer.shutdown_failed_at = now
+        # A stopped Job is deleted together with its result, so it may have sent a command.
+        if was_stopped or (self._sent and (not has_succeeded or computer.machine.is_suspended)):
+            computer.unproven_at = now
 
     def _answers(self) -> bool:
         return self._computer.plugged_in and self._computer.machine.power in {Power.UP, Power.STOPPING}
@@ -120,7 +133,7 @@ class Network(threading.local):
 
     async def _run_command(self, create_session: Any, command: str, **__: object) -> Any:
         session = create_session()
-        self._household.judges[self._computer.name].check_power_off_command()
+        self._receive_power_off()
         if "--ignore-inhibitors" in command:
             self._computer.inhibited_until = 0
         if self._is_inhibited():
@@ -153,8 +166,10 @@ class Network(threading.local):
         if data == [_IPMI_POWER_UP]:
             self._power_on()
         elif data:
-            self._household.judges[computer.name].check_power_off_command()
-            self._power_off()
+            self._receive_power_off()
+            self._power_off(is_hard=data == [_IPMI_POWER_DOWN])
+        else:
+            self._count_query()
         return {"data": [int(computer.machine.is_on)]}
 
     def _call_proxmox(self, method: str, path: str, **_: object) -> dict[str, Any]:
@@ -169,46 +184,60 @@ class Network(threading.local):
         if "/tasks/" in path:  # The guest has no HA, so Proxmox sends no stop after the task has ended.
             return {"data": {"status": "running" if computer.machine.is_on else "stopped", "exitstatus": "OK"}}
         if method == "GET":
+            self._count_query()
             return {"data": {"status": "running" if computer.machine.is_on else "stopped"}}
         if path.endswith("/start"):
             self._power_on()
             return {}
-        self._household.judges[computer.name].check_power_off_command()
-        self._power_off()
+        self._receive_power_off()
+        self._power_off(is_hard=path.endswith("/stop"))
         return {"data": _PROXMOX_TASK}
 
     def _is_inhibited(self) -> bool:
         return self._cluster.seconds < self._computer.inhibited_until
 
+    def _count_query(self) -> None:
+        if self._computer.machine.is_on and not self._computer.has_heartbeat and self._action == "query":
+            self._household.counts["silent machines reported on"] += 1
+
     def _power_on(self) -> None:
         computer = self._computer
         self._sent, self._unused_packet = True, None
-        self._household.judges[computer.name].check_power_on_command(self._started_at)
-        if not computer.resumes_boot:
-            computer.appeared_at, computer.boot = None, Boot(woken_at=self._cluster.seconds)
-        computer.with_owner = computer.was_shut_down = False
-        computer.ordered_off = False
-        self._clock.request("call", partial(computer.command, "on", self._job, firmware_delay=0))
+        if not computer.machine.is_on:
+            self._household.judges[computer.name].availability.on_power_on_command(self._started_at)
+            computer.power_on_at = self._cluster.seconds
+            computer.was_shut_down = False
+            computer.ordered_off = False
+        self._clock.request("call", partial(computer.power_on, self._job))
         if computer.kill_startup:
             computer.kill_startup = False
             self._household.counts["killed startup Jobs"] += 1
             raise _JobKilled
 
-    def _power_off(self) -> None:
+    def _receive_power_off(self) -> None:
+        computer = self._computer
+        self._household.judges[computer.name].on_power_off_command()
+        computer.power_off_at = self._cluster.seconds
+        if computer.is_in_use():
+            self._household.counts["power-offs in use"] += 1
+
+    def _power_off(self, *, is_hard: bool = False) -> None:
+        """A hard power-off removes the power. Any other is like a short press of the power button."""
         computer = self._computer
         self._sent = computer.is_watched = True
-        if computer.has_power_off or not computer.is_up:
+        if computer.has_power_off or computer.is_stopping or not computer.machine.is_on:
             return
-        if computer.fault in {Fault.IGNORED, Fault.LOST} or self._is_inhibited():
+        needs_hard_power_off = computer.is_hung or self._is_inhibited()
+        if computer.fault in {Fault.IGNORED, Fault.LOST} or (needs_hard_power_off and not is_hard):
             behaviour = {"power_off": "lie"}
             self._household.counts["ignored shutdowns"] += 1
             if computer.fault is Fault.IGNORED:
                 self._ssh_down_until = self._cluster.seconds + _SSH_DOWN_SECONDS
         else:
             computer.has_power_off = True
-            self._household.judges[computer.name].on_power_off()
             # The operator expects a command to take effect within ten minutes, so a late shutdown is not also slow.
-            behaviour = {"firmware_delay": _LATE_SECONDS, "stop_seconds": 5} if computer.fault is Fault.LATE else {}
+            is_late = computer.fault is Fault.LATE and computer.is_up
+            behaviour = {"firmware_delay": _LATE_SECONDS, "stop_seconds": 5} if is_late else {}
         self._clock.request("call", partial(computer.command, "off", self._job, **behaviour))
 
 

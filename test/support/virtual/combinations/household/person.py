@@ -21,6 +21,7 @@ from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import modes, reclaim
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.power_test import PowerCycleRunner
+from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.pod_policy import PodPolicy
 from homelab_autoscaler.slot.power_test import is_under_test
 from homelab_autoscaler.slot.requests import StoredRequests
@@ -32,8 +33,11 @@ from virtual.activity import ACTIVITY_CHECK, Counters
 from virtual.cluster import NAMESPACE, run_sync
 from virtual.combinations.homelab import Homelab
 from virtual.combinations.household.computer import Computer, Fault
-from virtual.combinations.household.judge import TOLERATE_ALL, Judge
+from virtual.combinations.household.demand import Demand
+from virtual.combinations.household.judges import Judges
+from virtual.combinations.household.observer import TOLERATE_ALL, Observer
 from virtual.combinations.household.script import Script
+from virtual.combinations.household.world import World
 from virtual.combinations.opt_in import HOSTNAME
 from virtual.ups import BATTERY, MAINS
 
@@ -47,12 +51,18 @@ if TYPE_CHECKING:
 _EXAMPLES_FOLDER: Final = Path(__file__).parents[5] / "examples"
 EXAMPLES: Final = sorted(file.parent.name for file in _EXAMPLES_FOLDER.glob("*/pool.yaml"))
 STEP_SECONDS: Final = 5
-_SHORT_REBOOT_SECONDS: Final = 60
-"""A claim outlasts a reboot of this length."""
+_REBOOT_SECONDS: Final = (20, 35, 60, 100, 200, 500)
+_RESTART_SECONDS: Final = (10, 30, 60, 150)
+"""For a machine that boots by itself after a shutdown."""
+_UPDATE_SECONDS: Final = (1200, 1800, 2400)
+"""For a firmware update or a disk check."""
+_OUTAGE_SECONDS: Final = (900, 1800, 3600)
+_DOWNTIME_SECONDS: Final = (180, 400, 900, 1800, 3600)
 _APPS: Final = {
     "on": modes.on_app,
     "off": modes.off_app,
     "auto": modes.auto_app,
+    "wake": modes.wake_app,
     "reclaim": reclaim.app,
     "return": reclaim.return_app,
 }
@@ -66,8 +76,9 @@ class Household(Homelab):
     """Each action returns a description for the timeline, or "" if it is not possible now.
 
     Attributes:
-        battery_since: When the last power cut began.
-        mains_since: When the last power cut ended. It is infinite during one.
+        counts: How often each action and each notable outcome has happened.
+        demands: What wants each machine, by its name.
+        judges: The judges of each machine, by its name.
     """
 
     machines: list[Computer]
@@ -75,11 +86,13 @@ class Household(Homelab):
     def __init__(self, cluster: FaultyCluster, rng: random.Random) -> None:
         super().__init__(cluster, rng)
         self.counts: Counter[str] = Counter()
-        self.judges: dict[str, Judge] = {}
-        self.battery_since = self.mains_since = -math.inf
+        self.world = World(lambda: cluster.seconds)
+        self.demands: dict[str, Demand] = {}
+        self.judges: dict[str, Judges] = {}
         self._hidden: list[tuple[str, datetime, datetime]] = []
         self._hidden_since: dict[str, datetime] = {}
         self._last_command = ""
+        cluster.plane.server.store.listeners.append(Observer(self))
 
     @property
     def hidden(self) -> list[tuple[str, datetime, datetime]]:
@@ -90,6 +103,7 @@ class Household(Homelab):
         """Create the example's pools and machines, and start the operator."""
         cluster = self.cluster
         cluster.assembly = replace(cluster.assembly, pod_policy=PodPolicy(allow_wake_on_lan=True))
+        cluster.settings = cluster.settings.model_copy(update={"probe_after": Settings().probe_after})
         cluster.create_namespace(names.AGENT_NAMESPACE)
         self.note(f"example: {example}")
         self._create_pools(read_example(example))
@@ -118,11 +132,12 @@ class Household(Homelab):
             name, on=True, group=group, create_slot=False, join_refused="probe" in slot["spec"], **behaviour
         )
         cluster.change_node_spec(name, address=f"192.0.2.{100 + len(self.machines)}")
-        computer = Computer(cluster.simulated_machine(name), pools[group], slot["spec"], untested=rng.random() < 0.2)
-        computer.begin_boot_without_claim(cluster.seconds)
-        computer.boot.kept_since = -math.inf  # Every example adopts the first boot instead.
+        computer = Computer(self.world, cluster.simulated_machine(name), pools[group], slot["spec"])
+        computer.untested = rng.random() < 0.2
         self.machines.append(computer)
-        self.judges[name] = self._connect(computer)
+        self.demands[name] = Demand(computer, self.demands)
+        self.judges[name] = Judges(self.demands[name])
+        self._connect(computer)
         has_check = rng.random() < 0.75
         slot["spec"]["activityCheck"] = ACTIVITY_CHECK if has_check else None
         cluster.scripts.counters[name] = Counters()
@@ -138,37 +153,60 @@ class Household(Homelab):
             metadata["annotations"] = StoredRequests(untested=True).to_annotation()
         cluster.client.create_json(Node, slot, NAMESPACE)
 
-    def _connect(self, computer: Computer) -> Judge:
-        """Connect a new machine to the rest of the household, and return its judge."""
-        return Judge(self, computer)
+    def _connect(self, computer: Computer) -> None:
+        """Connect a new machine to the machines that it depends on."""
+        for host in self.machines:
+            if host.name in computer.slot.get("dependsOn", ()):
+                computer.host = host
+                host.dependents.append(computer)
 
     def _answer_check(self, computer: Computer, command: str) -> str | None:
         computer.check_failed = not computer.plugged_in or computer.fault is Fault.CHECK
         if computer.check_failed:
             return "command not found" if computer.plugged_in else None
-        is_in_use = computer.is_in_use(self.cluster.seconds, ignore_logins="--ignore-logins" in command)
+        is_in_use = computer.is_in_use(ignore_logins="--ignore-logins" in command)
         computer.answered_in_use = is_in_use
         self.counts["answers in use"] += is_in_use
         return "in use: the person works" if is_in_use else "idle"
 
     def run(self, seconds: float) -> None:
-        """Advance time while the judges check the machines. A crashed operator is restarted."""
+        """Advance time while the judges check the machines."""
         end = self.cluster.seconds + seconds
         while (left := end - self.cluster.seconds) > 0.001:
             for computer in self.machines:
                 self._step(computer)
-            for judge in self.judges.values():
-                judge.sample()
+            self._sample()
             self.cluster.run(min(left, STEP_SECONDS))
-            if self.cluster.is_operator_dead():
-                self.cluster.restart()
+            self._restart_operator()
+
+    def _restart_operator(self) -> None:
+        """Restart the operator after a crash, or at the end of its downtime."""
+        if self.cluster.operator is None:
+            if self.world.is_operator_running:
+                self.note("the operator starts")
+                self.cluster.start()
+        elif self.cluster.is_operator_dead():
+            self.cluster.restart()
+
+    def _sample(self) -> None:
+        for computer in self.machines:
+            computer.sample()
+            self._update_visibility(computer)
+        for demand in self.demands.values():
+            demand.sample()
+        for judges in self.judges.values():
+            judges.sample()
 
     def _step(self, computer: Computer) -> None:
         """Do what happens without the person."""
-        behaviour = {"boot_seconds": 60} if computer.is_standalone else {}  # A probe can miss a shorter boot.
-        if computer.reboots and computer.was_shut_down and self.press_button(computer, **behaviour):
-            self.note(f"{computer.name}: it boots by itself")
-            self.counts["boots by itself"] += 1
+        if computer.reboots and computer.was_shut_down:
+            seconds = self._rng.choice(_RESTART_SECONDS)
+            if self.press_button(computer, seconds):
+                self.note(f"{computer.name}: it boots by itself, which takes {seconds} s")
+                self.counts["boots by itself"] += 1
+        if computer.outage_until is not None and self.cluster.seconds >= computer.outage_until:
+            computer.outage_until = None
+            self.note(f"{computer.name}: {self.plug_in(computer)}")
         for script in list(computer.scripts):
             if reason := script.step(self.cluster.seconds):
                 self.note(f"{computer.name}: a script exits: {reason}")
@@ -176,24 +214,26 @@ class Household(Homelab):
 
     def act(self, action: Callable[[Household, Computer], str], computer: Computer) -> bool:
         """Perform an action, and return whether it was possible."""
-        self.judges[computer.name].sample()  # A request may have expired since the last sample.
-        if description := action(self, computer):
-            self.note(f"{computer.name}: {description}")
-            self.counts[action.__name__] += 1
-            self.judges[computer.name].evictions.clear()
-        return bool(description)
+        self._sample()  # A request may have expired since the last sample.
+        description = action(self, computer)
+        if not description:
+            return False
+        self.note(f"{computer.name}: {description}")
+        self.counts[action.__name__] += 1
+        if not self.world.is_operator_running:
+            self.counts["actions while the operator is down"] += 1
+        for judges in self.judges.values():
+            judges.on_action()
+        self._sample()
+        return True
 
     # At the machine
 
-    def press_button(self, computer: Computer, **behaviour: Any) -> str:
+    def press_button(self, computer: Computer, boot_seconds: float | None = None) -> str:
         if computer.machine.is_on or (computer.is_virtual and not computer.host.can_start_guest):
             return ""
-        if computer.resumes_boot and computer.boot.is_seen:
-            computer.with_owner = computer.boot.is_owners
-        else:
-            computer.begin_boot_without_claim(self.cluster.seconds)
         computer.was_shut_down = False
-        self.cluster.call_in_loop(lambda: computer.command("on", MANUAL_SENDER, firmware_delay=0, **behaviour))
+        self.cluster.call_in_loop(lambda: computer.power_on(MANUAL_SENDER, boot_seconds))
         return "the person powers it on"
 
     def shut_down(self, computer: Computer) -> str:
@@ -217,23 +257,54 @@ class Household(Homelab):
         return "it loses power for a moment, and stays off"
 
     def reboot(self, computer: Computer) -> str:
+        return self._reboot(computer, "the person reboots it", self._rng.choice(_REBOOT_SECONDS))
+
+    def update_firmware(self, computer: Computer) -> str:
+        return self._reboot(computer, "the person updates its firmware", self._rng.choice(_UPDATE_SECONDS))
+
+    def _reboot(self, computer: Computer, description: str, seconds: float) -> str:
         if not computer.is_up or computer.has_power_off:
             return ""
-        seconds, judge, boot = self._rng.choice((20, 60, 60, 1200)), self.judges[computer.name], computer.boot
-        if seconds <= _SHORT_REBOOT_SECONDS and boot.is_seen and judge.is_serving():
-            kept_since = self.cluster.seconds + seconds if boot.kept_since > -math.inf else -math.inf
-            computer.boot = replace(boot, kept_since=kept_since, is_reboot_under_claim=True, is_seen=False)
-        else:
-            computer.begin_boot_without_claim(self.cluster.seconds + seconds)
-        now = self.cluster.time.now()
-        self._hidden.append((computer.name, now, now + timedelta(seconds=seconds)))
         self.cluster.call_in_loop(lambda: computer.reboot(seconds))
-        return f"the person reboots it, which takes {seconds} s"
+        now = self.cluster.time.now()
+        self._hidden.append((computer.name, now, now + timedelta(seconds=computer.boot_seconds)))
+        return f"{description}, which takes {computer.boot_seconds:.0f} s"
+
+    def schedule_disk_check(self, computer: Computer) -> str:
+        if computer.disk_check_seconds:
+            return ""
+        computer.disk_check_seconds = self._rng.choice(_UPDATE_SECONDS)
+        return f"its next boot will check its disks for {computer.disk_check_seconds} s"
+
+    def hang(self, computer: Computer) -> str:
+        if not computer.is_up or computer.has_power_off:
+            return ""
+        self.cluster.call_in_loop(computer.hang)
+        return "its kernel hangs"
+
+    def force_off_hung_machine(self, computer: Computer) -> str:
+        return self.force_unclaim(computer) if computer.is_hung else ""
+
+    def hold_power_button(self, computer: Computer) -> str:
+        if not computer.is_hung or not self.pull_power_cord(computer):
+            return ""
+        return "the person holds its power button until it is off"
+
+    def kill_kubelet(self, computer: Computer) -> str:
+        if computer.is_standalone or not computer.is_up or computer.has_dead_kubelet:
+            return ""
+        self.cluster.call_in_loop(lambda: computer.set_kubelet(is_dead=True))
+        return "its kubelet stops working"
+
+    def restart_kubelet(self, computer: Computer) -> str:
+        if not computer.is_up or not computer.has_dead_kubelet:
+            return ""
+        self.cluster.call_in_loop(lambda: computer.set_kubelet(is_dead=False))
+        return "the person repairs its kubelet"
 
     def log_in(self, computer: Computer) -> str:
         if computer.logged_in or not computer.is_up:
             return ""
-        computer.begin_use(self.cluster.seconds)
         computer.logged_in = True
         return "the person logs in"
 
@@ -247,7 +318,6 @@ class Household(Homelab):
         if not computer.is_up or computer.has_power_off:
             return ""
         seconds = self._rng.choice((200, 900, 2400))
-        computer.begin_use(self.cluster.seconds)
         computer.inhibited_until = self.cluster.seconds + seconds
         return f"a command holds an inhibitor for {seconds} s"
 
@@ -261,23 +331,23 @@ class Household(Homelab):
         if not computer.plugged_in:
             return ""
         self.cluster.call_in_loop(lambda: computer.set_cable(plugged_in=False))
-        self._update_visibility(computer)
         return "its network is unplugged"
 
-    def plug_in(self, computer: Computer) -> str:
-        if computer.plugged_in:
+    def lose_network(self, computer: Computer) -> str:
+        if not self.unplug(computer):
             return ""
-        # A node keeps its boot ID. But the cluster cannot know when a boot began that it has not seen yet.
-        now, boot = self.cluster.seconds, computer.boot
-        is_expected = 0 <= now - boot.woken_at < self.cluster.settings.boot_budget - _SHORT_REBOOT_SECONDS
-        if computer.machine.is_on and (computer.is_standalone or not (boot.is_seen or is_expected)):
-            computer.begin_boot_without_claim(max(now, computer.appeared_at or now))
+        seconds = self._rng.choice(_OUTAGE_SECONDS)
+        computer.outage_until = self.cluster.seconds + seconds
+        return f"its network is down for {seconds} s"
+
+    def plug_in(self, computer: Computer) -> str:
+        if computer.plugged_in or computer.outage_until is not None:
+            return ""
         self.cluster.call_in_loop(lambda: computer.set_cable(plugged_in=True))
-        self._update_visibility(computer)
         return "its network is plugged in"
 
     def _update_visibility(self, computer: Computer) -> None:
-        if not computer.is_visible:
+        if not computer.is_visible or computer.is_hung or computer.is_booting_slowly:
             self._hidden_since.setdefault(computer.name, self.cluster.time.now())
         elif since := self._hidden_since.pop(computer.name, None):
             self._hidden.append((computer.name, since, self.cluster.time.now()))
@@ -285,13 +355,19 @@ class Household(Homelab):
     # With the CLI
 
     def claim(self, computer: Computer) -> str:
-        seconds, judge = self._rng.choice((math.inf, math.inf, 240, 900)), self.judges[computer.name]
+        seconds = self._rng.choice((math.inf, math.inf, 240, 600, 900))
         if self._cli("on", computer, *_for(seconds)):
-            computer.clear_setting(self.cluster.seconds)
-            computer.claimed_until, computer.ordered_off = self.cluster.seconds + seconds, False
-            judge.boots.reset()
+            computer.set_on(self.cluster.seconds + seconds)
+            self.demands[computer.name].on_mode_on()
         else:
-            judge.check_rejection()
+            self.judges[computer.name].availability.on_refusal()
+        return self._last_command
+
+    def wake(self, computer: Computer) -> str:
+        if self._cli("wake", computer):
+            computer.woken_at = self.cluster.seconds
+        elif self.cluster.seconds >= computer.off_until:
+            self.judges[computer.name].availability.on_refusal()
         return self._last_command
 
     def start_script(self, computer: Computer) -> str:
@@ -300,8 +376,8 @@ class Household(Homelab):
         computer.scripts.append(script)
         if error := script.step(now):
             self._end_script(computer, script)
-            if now >= computer.kept_off_until:
-                self.judges[computer.name].check_rejection()
+            if now >= computer.off_until:
+                self.judges[computer.name].availability.on_refusal()
         self.counts["overlapping scripts"] += len(computer.scripts) > 1
         return f"$ run -- sleep {seconds}{error and ': '}{error}"
 
@@ -315,50 +391,47 @@ class Household(Homelab):
         computer.scripts.remove(script)
         script.finish()
 
-    def unclaim(self, computer: Computer, *flags: str) -> str:
-        now = self.cluster.seconds
-        has_setting = now < max(computer.claimed_until, computer.kept_off_until)
-        if not self._cli("off" if flags else "auto", computer, *flags) and (flags or not has_setting):
+    def unclaim(self, computer: Computer) -> str:
+        has_mode = self.cluster.seconds < max(computer.on_until, computer.off_until)
+        if not self._cli("auto", computer) and not has_mode:
             return ""
-        computer.clear_setting(now)
-        if not flags:  # `--force` only overrules them.
-            computer.adopted = computer.untested = False
+        computer.set_auto()
+        computer.adopted = False
+        computer.untested = False
         self.counts["unclaims during a script"] += bool(computer.scripts)
-        if flags:
-            computer.set_off(math.inf)
-            computer.forced_until = math.inf if computer.machine.is_on else -math.inf
         return self._last_command
 
     def force_unclaim(self, computer: Computer) -> str:
-        return self.unclaim(computer, "--force")
+        self._cli("off", computer, "--force")  # It sets the mode even if it reports that the machine stays on.
+        computer.set_off(math.inf, force=True)
+        return self._last_command
 
     def keep_off(self, computer: Computer) -> str:
         seconds = self._rng.choice((math.inf, math.inf, 60, 400))
-        assert self._cli("off", computer, *_for(seconds))
-        computer.clear_setting(self.cluster.seconds)
+        assert self._cli("off", computer, *_for(seconds)), self._last_command
         # The command rounds the end down to a whole second. One more microsecond covers floating-point errors.
         computer.set_off(self.cluster.seconds + seconds - (self.cluster.time.now().microsecond + 1) / 1e6)
         return self._last_command
 
     def undo_keep_off(self, computer: Computer) -> str:
-        if computer.kept_off_until <= self.cluster.seconds:
+        if computer.off_until <= self.cluster.seconds:
             return ""
-        computer.clear_setting(self.cluster.seconds)
+        computer.set_auto()
         return super().undo_keep_off(computer)  # As Home Assistant does it, which leaves an adoption in place.
 
     def reclaim(self, computer: Computer) -> str:
         if not computer.is_up or not self._cli("reclaim", computer, "--yes"):
             return ""
-        computer.reclaimed, computer.claimed_until = True, 0
+        computer.reclaimed = True
+        computer.on_until = -math.inf
         return self._last_command
 
     def return_machine(self, computer: Computer) -> str:
-        if not (computer.reclaimed or computer.with_owner) or not self._cli("return", computer):
+        may_be_reclaimed = computer.reclaimed or self.demands[computer.name].may_be_with_owner
+        if not may_be_reclaimed or not self._cli("return", computer):
             return ""
         computer.reclaimed = False
-        if computer.boot.is_seen:  # Otherwise the user may have returned the previous boot.
-            computer.with_owner = computer.boot.is_owners = False
-        computer.claimed_until = 0
+        computer.returned_at = self.cluster.seconds
         return self._last_command
 
     def power_test(self, computer: Computer) -> str:
@@ -377,7 +450,8 @@ class Household(Homelab):
         def echo(line: str) -> None:
             if line.startswith(("Draining", "Powering")):
                 self.note(f"{computer.name}: power test: {line}")
-                computer.under_test = computer.may_be_restored = True
+                computer.under_test = True
+                self.demands[computer.name].may_be_restored = True
                 computer.ordered_off |= not line.startswith("Powering on")
 
         def confirm(_: str) -> bool:
@@ -443,7 +517,7 @@ class Household(Homelab):
         return f"{self._deploy('database', computer)}, with a PodDisruptionBudget"
 
     def deploy_tolerating_all(self, computer: Computer) -> str:
-        if not self.judges[computer.name].accepts_pods:
+        if not computer.accepts_pods:
             return ""
         return f"{self._deploy('tolerant', computer, tolerations=TOLERATE_ALL)}, and tolerates every taint"
 
@@ -523,10 +597,18 @@ class Household(Homelab):
         computer.kill_startup = True
         return "its next startup Job will be killed"
 
-    def cut_power(self, computer: Computer) -> str:
-        if "ups" not in computer.pool or self.mains_since == math.inf:
+    def stop_operator_for_a_while(self, computer: Computer) -> str:
+        if not self.stop_operator(computer):
             return ""
-        self.battery_since, self.mains_since = self.cluster.seconds, math.inf
+        now, seconds = self.cluster.seconds, self._rng.choice(_DOWNTIME_SECONDS)
+        self.world.downtimes.append((now, now + seconds))
+        return f"the operator is down for {seconds} s"
+
+    def cut_power(self, computer: Computer) -> str:
+        if "ups" not in computer.pool or self.world.is_on_battery:
+            return ""
+        self.world.battery_since = self.cluster.seconds
+        self.world.mains_since = math.inf
         self.cluster.ups.report(BATTERY)
         return "the UPS is on battery"
 
@@ -538,9 +620,9 @@ class Household(Homelab):
         return "the power cut has lasted 12 minutes"
 
     def restore_power(self, _: Computer) -> str:
-        if self.mains_since != math.inf:
+        if not self.world.is_on_battery:
             return ""
-        self.mains_since = self.cluster.seconds
+        self.world.mains_since = self.cluster.seconds
         self.cluster.ups.report(MAINS)
         return "the UPS has mains power"
 

@@ -1,6 +1,7 @@
 """Chooses the person's actions and the pauses between them."""
 
 import random
+from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from virtual.combinations.household.network import Network
@@ -8,21 +9,29 @@ from virtual.combinations.household.person import STEP_SECONDS, Household, read_
 from virtual.combinations.household.standalone import StandaloneHousehold
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from datetime import datetime
 
-    from virtual.combinations.household.computer import Computer
+    from virtual.combinations.household.demand import Demand
     from virtual.runner import FaultyCluster
 
 _ACTION_COUNT: Final = 22
 _PAUSES: Final = (2, 15, 45, 150, 150, 400, 800)
+_WIND_DOWN_STEP: Final = 300
+_QUIET_SECONDS: Final = 1800
+"""The run lasts at least this long after the last action, and after the last change of power."""
+_IDLE_SECONDS: Final = 3 * 3600
+"""It lasts this long after the last action while an unwanted machine is on. That is longer than any `keepFor`."""
 _USUAL: Final = {
     Household.press_button: 6,
     Household.log_in: 3,
     Household.claim: 3,
     Household.unclaim: 3,
+    Household.wake: 2,
     Household.start_script: 3,
     Household.start_backup: 3,
     Household.deploy: 1,
+    Household.force_off_hung_machine: 2,
 }
 """The actions of every seed, with their weights."""
 _OCCASIONAL: Final = {
@@ -44,20 +53,25 @@ _OCCASIONAL: Final = {
     Household.kill_next_startup: 1,
     Household.cut_power: 2,
     Household.crash_operator_soon: 2,
-}
-"""Each seed uses about half of these. Otherwise something would forbid pods most of the time."""
-_HARD_SHUTDOWNS: Final = {
     Household.ignore_shutdowns: 2,
     Household.toggle_reboots: 1,
     Household.cut_power_during_use: 3,
+    Household.update_firmware: 2,
+    Household.schedule_disk_check: 2,
+    Household.hang: 2,
+    Household.kill_kubelet: 2,
+    Household.lose_network: 1,
+    Household.stop_operator_for_a_while: 2,
 }
-"""More occasional actions. Regression tests leave these out to replay the seeds that were found without them."""
+"""Each seed uses about half of these. Otherwise something would forbid pods most of the time."""
 _UNDO: Final = {
     Household.log_out: 2,
     Household.stop_long_command: 1,
     Household.stop_script: 1,
     Household.plug_in: 12,
     Household.repair: 3,
+    Household.restart_kubelet: 2,
+    Household.hold_power_button: 2,
     Household.restore_power: 12,
     Household.delete_workloads: 4,
     Household.delete_pdb: 1,
@@ -82,7 +96,9 @@ _OUTCOMES: Final = (
     "ignored shutdowns",
     "boots by itself",
     "answers in use",
-    "overrides of use",
+    "power-offs in use",
+    "silent machines reported on",
+    "actions while the operator is down",
     "killed startup Jobs",
     "overlapping scripts",
     "unclaims during a script",
@@ -103,7 +119,7 @@ class HouseholdScenario:
                 _UNDO | _STANDALONE_UNDO,
             )
         self.household = household_type(cluster, random.Random(f"household {seed}"))
-        actions = [action.__name__ for action in self._usual | _OCCASIONAL | _HARD_SHUTDOWNS | self._undo]
+        actions = [action.__name__ for action in self._usual | _OCCASIONAL | self._undo]
         self.household.counts.update(dict.fromkeys((*actions, *_OUTCOMES), 0))
         self._cluster = cluster
         self._example = example
@@ -111,13 +127,18 @@ class HouseholdScenario:
 
     @property
     def violations(self) -> list[tuple[datetime, str]]:
-        return [violation for judge in self.household.judges.values() for violation in judge.violations.values()]
+        cluster = self._cluster
+        return [
+            (cluster.time.now() - timedelta(seconds=cluster.seconds - at), text)
+            for judges in self.household.judges.values()
+            for at, text in judges.violations.values()
+        ]
 
     def play(self) -> None:
         """Perform the actions and wind down. A violation ends the actions, which keeps the timeline short."""
         household, rng = self.household, self._rng
         weights = self._usual | self._undo
-        weights |= {action: weight for action, weight in (_OCCASIONAL | _HARD_SHUTDOWNS).items() if rng.random() < 0.5}
+        weights |= {action: weight for action, weight in _OCCASIONAL.items() if rng.random() < 0.5}
         actions = [action for action, weight in weights.items() for _ in range(weight)]
         with Network(household).installed():
             household.apply_example(self._example)
@@ -138,34 +159,50 @@ class HouseholdScenario:
             household.run(STEP_SECONDS)
 
     def _stages(self) -> list[object]:
-        return [(self.household.judges[each.name].accepts_pods, *each.drivers) for each in self.household.machines]
+        return [(each.accepts_pods, *each.drivers) for each in self.household.machines]
 
     def _wind_down(self) -> None:
-        """Undo, return and repair everything except the reboots, and check the machines an hour later."""
+        """Undo, return and repair everything except the restarts, and let the judges watch the machines settle."""
         household, cluster = self.household, self._cluster
         household.note("the person undoes everything")
         for computer in household.machines:
-            if cluster.seconds < computer.claimed_until:
+            if cluster.seconds < computer.on_until:
                 household.act(Household.unclaim, computer)
-        undo = list(self._undo)
-        # Pods may stay if they are a request for their machine.
-        if self._rng.random() > 0.5 and all(
-            "wakeOnDemand" in each.pool and not each.ordered_off for each in household.machines
-        ):
-            undo = [action for action in undo if action not in {Household.delete_workloads, Household.delete_pdb}]
-        end = cluster.seconds + 3600
-        limit = end + 4 * 3600  # For a machine that cycles without end.
-        while cluster.seconds < min(limit, max(end, *map(self._settles_at, household.machines))):
-            # An owner can return a machine only after its claim has ended and it has been reclaimed.
-            if sum(household.act(action, computer) for computer in household.machines for action in undo):
-                end = cluster.seconds + 3600
-            household.run(300)
-            if self.violations:
-                return
-        for judge in household.judges.values():
-            judge.check_end()
+        self._force_off_hung_machines()
+        undo = self._final_actions()
+        acted_at = cluster.seconds
+        limit = acted_at + 2 * _IDLE_SECONDS  # The owner of a PC that restarts by itself returns it again and again.
+        while not self.violations and cluster.seconds < limit and not self._has_settled(acted_at):
+            # Some actions become possible only later. For example, a machine has to be reclaimed before `return`.
+            results = [household.act(action, computer) for computer in household.machines for action in undo]
+            if any(results):
+                acted_at = cluster.seconds
+            household.run(_WIND_DOWN_STEP)
 
-    def _settles_at(self, computer: Computer) -> float:
-        """Return the time an hour after the machine's last boot, or after its `keepFor` if that has ended."""
-        kept_until = computer.kept_until if computer.kept_until <= self._cluster.seconds else 0
-        return max(computer.appeared_at or 0, kept_until) + 3600
+    def _force_off_hung_machines(self) -> None:
+        """Sometimes try `off --force` first. The person holds the power button if that has not worked."""
+        household = self.household
+        for computer in household.machines:
+            if self._rng.random() < 0.5 and household.act(Household.force_off_hung_machine, computer):
+                household.run(600)
+
+    def _final_actions(self) -> list[Callable]:
+        """Pods may stay if they are a request for their machine."""
+        are_requests = all(each.wakes_on_demand and not each.ordered_off for each in self.household.machines)
+        if self._rng.random() < 0.5 or not are_requests:
+            return list(self._undo)
+        return [action for action in self._undo if action not in {Household.delete_workloads, Household.delete_pdb}]
+
+    def _has_settled(self, acted_at: float) -> bool:
+        household, now = self.household, self._cluster.seconds
+        if now < max(acted_at, household.world.operator_since) + _QUIET_SECONDS:
+            return False
+        if now >= acted_at + _IDLE_SECONDS:
+            return True
+        return all(self._is_as_wanted(demand) for demand in household.demands.values())
+
+    def _is_as_wanted(self, demand: Demand) -> bool:
+        computer = demand.computer
+        if not computer.plugged_in or self._cluster.seconds < computer.changed_at + _QUIET_SECONDS:
+            return False
+        return computer.accepts_pods if demand.is_wanted() else not computer.machine.is_on

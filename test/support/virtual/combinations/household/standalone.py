@@ -10,7 +10,6 @@ from homelab_autoscaler.runtime import MergePatch
 from virtual.cluster import NAMESPACE
 from virtual.combinations.household.computer import ProbeFault
 from virtual.combinations.household.person import Household, read_example
-from virtual.combinations.household.standalone_judge import DependentJudge, StandaloneJudge
 from virtual.combinations.opt_in import HOSTNAME
 from virtual.ups import UPS_SPEC
 
@@ -18,12 +17,12 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from homelab_simulation.machines.machine import Machine
     from virtual.combinations.household.computer import Computer
-    from virtual.combinations.household.judge import Judge
 
 _ALWAYS_ON: Final = "always-on"
 """A node without a slot."""
 _UPS: Final = UPS_SPEC | {"shedAfter": "30s", "resumeAfter": "2m"}
 _WRONG_PORT: Final = 9
+_BMC: Final = {"ipmi": {"address": "192.0.2.32", "secretName": "backup-ipmi", "hardAfterSeconds": 200}}
 
 
 class StandaloneHousehold(Household):
@@ -48,32 +47,28 @@ class StandaloneHousehold(Household):
         if self._rng.random() < 0.5:
             bodies[-1]["spec"]["dependsOn"] = [host]
             self.note(f"{bodies[-1]['metadata']['name']} depends on {host}")
+        if self._rng.random() < 0.5:
+            bodies[-1]["spec"]["power"] = _BMC
+            self.note(f"{bodies[-1]['metadata']['name']} has a BMC")
 
-    def _connect(self, computer: Computer) -> Judge:
+    def _connect(self, computer: Computer) -> None:
+        super()._connect(computer)
         if computer.is_standalone:
             method, target = computer.probe
             computer.slot["probe"].setdefault("readiness", {method: target})
             self.cluster.prober.addresses[computer.name] = target["host"]
             computer.machine.on_change(partial(self._stop_guests, computer))
-            return StandaloneJudge(self, computer)
-        for host in self.machines:
-            if host.name in computer.slot.get("dependsOn", ()):
-                computer.host = host
-                host.dependents.append(computer)
-                return DependentJudge(self, computer)
-        return super()._connect(computer)
 
     def _stop_guests(self, host: Computer, _: Machine) -> None:
         if host.is_up:
             return
-        self.judges[host.name].check_guests_at_stop()
         host.foreign_guest_since = None
         for guest in host.guests:
             guest.lose_power()
 
     def _step(self, computer: Computer) -> None:
         super()._step(computer)
-        if computer.sleeps_after == math.inf or computer.is_in_use(self.cluster.seconds):
+        if computer.sleeps_after == math.inf or computer.is_in_use():
             return
         up_for = (self.cluster.time.now() - computer.machine.history[-1][0]).total_seconds()
         if up_for > computer.sleeps_after and self.suspend(computer):
@@ -81,8 +76,7 @@ class StandaloneHousehold(Household):
 
     def _answer_check(self, computer: Computer, command: str) -> str | None:
         answer = super()._answer_check(computer, command)
-        has_guest = computer.foreign_guest_since is not None or any(guest.machine.is_on for guest in computer.guests)
-        return "guest: guest 101 is running" if has_guest and not computer.check_failed else answer
+        return "guest: guest 101 is running" if computer.has_running_guest and not computer.check_failed else answer
 
     def _pod_template(self, kind: str, computer: Computer, **pod: Any) -> tuple[str, JsonObject]:
         """A pod for a standalone machine runs on any node. It mounts a share, or has the annotation."""
@@ -103,7 +97,6 @@ class StandaloneHousehold(Household):
         if not computer.is_standalone or not computer.is_reachable or computer.has_power_off:
             return ""
         seconds = self._rng.choice((200, 900, 1500))
-        computer.begin_use(self.cluster.seconds)
         computer.copying_until = self.cluster.seconds + seconds
         return f"the person copies files to it for {seconds} s"
 
@@ -136,8 +129,6 @@ class StandaloneHousehold(Household):
     def repair_probe(self, computer: Computer) -> str:
         if not computer.probe_fault:
             return ""
-        if computer.machine.is_on and not computer.is_visible:  # From the cluster, this looks like a boot.
-            computer.begin_boot_without_claim(self.cluster.seconds)
         self._set_probe_fault(computer, None)
         return "its probe is repaired"
 

@@ -1,0 +1,340 @@
+"""Makes each of the household's rules fail. There is no cluster here, so each test plays a bad operator."""
+
+import math
+from types import SimpleNamespace
+
+import pytest
+from virtual.activity import ACTIVITY_CHECK
+from virtual.combinations.household.computer import Computer, Display, Fault, Pod
+from virtual.combinations.household.demand import Demand
+from virtual.combinations.household.judges import Judges
+from virtual.combinations.household.judges.rules import Rule
+from virtual.combinations.household.world import World
+
+from homelab_simulation.machines.spec import Behaviour, Power
+
+HOUR = 3600
+STEP = 20
+UPS = {"shedAfter": "30s", "resumeAfter": "2m"}
+NAS = {"probe": {}}
+BMC = {"power": {"ipmi": {}}}
+OWNER = {"killIfCommands": ["steam"]}
+NO_CHECK = {"activityCheck": None}
+
+
+class FakeMachine:
+    """A machine whose power changes only when a test sets it."""
+
+    is_suspended = False
+    behaviour = Behaviour()
+
+    def __init__(self, name):
+        self.name = name
+        self.power = Power.OFF
+        self._listeners = []
+
+    @property
+    def is_on(self):
+        return self.power is not Power.OFF
+
+    def on_change(self, listener):
+        self._listeners.append(listener)
+
+    def go(self, *states):
+        for state in states:
+            self.power = state
+            for listener in self._listeners:
+                listener(self)
+
+
+class Home:
+    """Machines and their judges."""
+
+    def __init__(self):
+        self.now = 0
+        self.world = World(lambda: self.now)
+        self.demands = {}
+        self.judges = {}
+
+    def add(self, slot=None, *, host=None):
+        """Add a machine that has been up for a minute. By default, it is a node with a check and without a device."""
+        name = f"m{len(self.demands)}"
+        pool = {"wakeOnDemand": {}, "manualPowerOn": {"keepFor": "1h"}, "ups": UPS}
+        spec = {"power": {}, "activityCheck": ACTIVITY_CHECK} | (slot or {})
+        computer = Computer(self.world, FakeMachine(name), pool, spec, host=host, adopted=False, node={"spec": {}})
+        if host:
+            host.dependents.append(computer)
+        self.demands[name] = Demand(computer, self.demands)
+        self.judges[computer] = Judges(self.demands[name])
+        computer.machine.go(Power.BOOTING, Power.UP)
+        self.run(60)
+        return computer
+
+    def run(self, seconds):
+        end = self.now + seconds
+        self._sample()
+        while self.now < end:
+            self.now += STEP
+            self._sample()
+
+    def _sample(self):
+        for each in (*self.judges, *self.demands.values(), *self.judges.values()):
+            each.sample()
+
+    def send_power_off(self, computer):
+        computer.drivers["off"] = self.now
+        self.judges[computer].on_power_off_command()
+        computer.power_off_at = self.now
+        del computer.drivers["off"]
+
+    def restart_after_shutdown(self, computer):
+        self.send_power_off(computer)
+        computer.has_power_off = True
+        computer.machine.go(Power.OFF, Power.BOOTING)
+        self.run(60)
+        computer.machine.go(Power.UP)
+
+    def cut_power(self):
+        self.world.battery_since = self.now
+        self.world.mains_since = math.inf
+
+    @property
+    def broken(self):
+        return {rule for judges in self.judges.values() for rule in judges.violations}
+
+
+@pytest.fixture
+def home():
+    return Home()
+
+
+def show(computer, status, *causes):
+    computer.display = Display(status, causes=frozenset(causes))
+
+
+def broken_if(condition, rule):
+    return {rule} if condition else set()
+
+
+# Lost work
+
+
+@pytest.mark.parametrize("is_forced", [False, True])
+def test_only_a_forced_power_off_may_interrupt_an_update(home, is_forced):
+    server = home.add(BMC)
+    server.machine.go(Power.BOOTING)
+    home.run(1200)
+    server.set_off(math.inf, force=is_forced)
+    home.send_power_off(server)
+    assert home.broken == broken_if(not is_forced, Rule.INTERRUPTED_BOOT)
+
+
+@pytest.mark.parametrize(("slot", "is_protected"), [({}, True), (OWNER | NO_CHECK, True), (NO_CHECK, False)])
+def test_use_forbids_the_power_off_of_a_machine_with_a_check_or_an_owner(home, slot, is_protected):
+    computer = home.add(slot)
+    computer.logged_in = True
+    home.run(60)
+    home.send_power_off(computer)
+    assert home.broken == broken_if(is_protected, Rule.INTERRUPTED_USE)
+
+
+@pytest.mark.parametrize(("states", "seconds"), [((Power.BOOTING, Power.UP), 60), ((), 1000)], ids=["boot", "timeout"])
+def test_force_that_has_ended_does_not_excuse_a_power_off_in_use(home, states, seconds):
+    computer = home.add()
+    computer.set_off(math.inf, force=True)
+    home.run(20)
+    computer.machine.go(*states)
+    computer.logged_in = True
+    home.run(seconds)
+    home.send_power_off(computer)
+    assert home.broken == {Rule.INTERRUPTED_USE}
+
+
+@pytest.mark.parametrize("was_reported", [True, False])
+def test_power_cut_must_spare_a_silent_node_that_reported_use(home, was_reported):
+    server = home.add(BMC)
+    server.logged_in = True
+    server.answered_in_use = was_reported
+    server.plugged_in = False
+    home.cut_power()
+    home.run(120)
+    home.send_power_off(server)
+    assert home.broken == broken_if(was_reported, Rule.INTERRUPTED_USE)
+
+
+def test_power_off_under_a_running_script_is_a_violation(home):
+    server = home.add(BMC)
+    server.scripts.append(SimpleNamespace(running_since=home.now))
+    server.plugged_in = False
+    home.run(60)
+    home.send_power_off(server)
+    assert home.broken == {Rule.INTERRUPTED_SCRIPT}
+
+
+def test_power_off_under_a_guest_is_a_violation_even_if_forced(home):
+    host = home.add(NAS)
+    host.foreign_guest_since = home.now
+    home.run(60)
+    host.set_off(math.inf, force=True)
+    home.send_power_off(host)
+    assert home.broken == {Rule.LOST_HOST}
+
+
+@pytest.mark.parametrize(("slot", "seconds", "is_held"), [(BMC, 1000, True), ({}, 300, True), ({}, 500, False)])
+def test_silent_dependent_holds_its_host_while_reported_on_or_for_seven_minutes(home, slot, seconds, is_held):
+    host = home.add(NAS)
+    dependent = home.add(slot, host=host)
+    dependent.machine.go(Power.BOOTING)
+    home.run(seconds)
+    home.send_power_off(host)
+    assert home.broken == broken_if(is_held, Rule.LOST_HOST)
+
+
+def test_power_off_under_a_mounted_share_is_a_violation(home):
+    nas = home.add(NAS)
+    nas.pods["backup"] = Pod("backup", is_bound=True, mounts_share=True)
+    nas.set_off(math.inf)
+    home.run(60)
+    home.send_power_off(nas)
+    assert home.broken == {Rule.LOST_SHARE}
+
+
+def test_pod_on_a_machine_that_is_going_off_is_a_violation(home):
+    node = home.add()
+    node.has_power_off = True
+    home.judges[node].lost_work.on_pod_bound("web", Pod("web"))
+    assert home.broken == {Rule.DOOMED_POD}
+
+
+def test_machine_that_keeps_running_in_a_power_cut_is_a_violation(home):
+    home.add()
+    home.cut_power()
+    home.run(400)
+    assert home.broken == {Rule.DRAINED_BATTERY}
+
+
+# Availability
+
+
+def test_wanted_machine_must_be_woken_once_the_operator_is_back(home):
+    node = home.add()
+    node.machine.go(Power.OFF)
+    home.world.downtimes.append((home.now, home.now + 600))
+    node.set_on(math.inf)
+    home.run(600)
+    assert not home.broken
+    home.run(160)
+    assert home.broken == {Rule.NOT_WOKEN}
+
+
+def test_failed_startup_excuses_the_next_one_only_for_the_backoff(home):
+    node = home.add()
+    node.machine.go(Power.OFF)
+    node.set_on(math.inf)
+    node.startup_failed_at = home.now
+    home.run(1800)
+    assert not home.broken
+    home.run(900)
+    assert home.broken == {Rule.NOT_WOKEN}
+
+
+@pytest.mark.parametrize(("is_unproven", "allowed"), [(False, 100), (True, 700)])
+def test_wanted_node_must_take_pods_unless_it_may_be_going_off(home, is_unproven, allowed):
+    node = home.add()
+    node.node = {"spec": {"unschedulable": True}}
+    node.unproven_at = home.now if is_unproven else None
+    node.pods["web"] = Pod("web")
+    home.run(allowed)
+    assert not home.broken
+    home.run(60)
+    assert home.broken == {Rule.NO_PODS}
+
+
+def test_power_off_of_a_wanted_machine_is_a_violation(home):
+    node = home.add()
+    node.set_on(math.inf)
+    home.run(60)
+    home.send_power_off(node)
+    assert home.broken == {Rule.UNWANTED_POWER_OFF}
+
+
+def test_power_on_after_a_woken_machine_was_shut_down_is_a_violation(home):
+    node = home.add()
+    node.woken_at = home.now
+    home.run(120)
+    node.machine.go(Power.OFF)
+    home.run(60)
+    home.judges[node].availability.on_power_on_command(home.now)
+    assert home.broken == {Rule.UNWANTED_POWER_ON}
+
+
+@pytest.mark.parametrize("is_reclaimed", [False, True])
+def test_request_may_be_refused_only_for_a_reason(home, is_reclaimed):
+    node = home.add()
+    node.reclaimed = is_reclaimed
+    home.judges[node].availability.on_refusal()
+    assert home.broken == broken_if(not is_reclaimed, Rule.REFUSED_REQUEST)
+
+
+def test_drain_that_keeps_evicting_a_workload_is_a_violation(home):
+    node = home.add()
+    for _ in range(5):
+        home.judges[node].availability.on_eviction("web")
+    assert home.broken == {Rule.EVICTION_LOOP}
+
+
+# Waste
+
+
+@pytest.mark.parametrize("cause", ["InUse", "Manual", "Adopt", "Reclaimed", "DrainBlocked", "LeftOn", "SomethingNew"])
+def test_idle_machine_that_shows_a_false_reason_is_a_violation(home, cause):
+    show(home.add(), "On", cause)
+    home.run(1300)
+    assert home.broken == {Rule.NO_TRUE_REASON}
+
+
+def test_failing_check_is_a_true_reason_until_it_is_repaired(home):
+    node = home.add()
+    node.fault = Fault.CHECK
+    show(node, "On", "ActivityUnknown")
+    home.run(HOUR)
+    assert not home.broken
+    node.fault = None
+    home.run(1300)
+    assert home.broken == {Rule.NO_TRUE_REASON}
+
+
+@pytest.mark.parametrize(
+    ("slot", "cause", "restarts", "true_for"),
+    [({}, "ManualPowerOn", 0, HOUR), ({}, "PowersOnByItself", 2, HOUR), (OWNER, "Reclaimed", 0, HOUR + 900)],
+)
+def test_time_after_a_boot_is_a_true_reason_until_it_ends(home, slot, cause, restarts, true_for):
+    node = home.add(slot)
+    for _ in range(restarts):
+        home.restart_after_shutdown(node)
+        home.run(60)
+    node.node = {"spec": {"unschedulable": True}}
+    show(node, "On", cause)
+    home.run(true_for)
+    assert not home.broken
+    home.run(1300)
+    assert home.broken == {Rule.NO_TRUE_REASON}
+
+
+@pytest.mark.parametrize(
+    ("slot", "status", "is_false"), [(BMC, "Off", True), (BMC, "Problem", False), ({}, "Off", False)]
+)
+def test_hung_machine_may_be_shown_as_off_only_if_no_device_can_tell(home, slot, status, is_false):
+    node = home.add(slot)
+    node.machine.go(Power.CRASHED)
+    show(node, status)
+    home.run(1300)
+    assert home.broken == broken_if(is_false, Rule.NO_TRUE_REASON)
+
+
+def test_machine_that_cycles_without_end_is_a_violation(home):
+    nas = home.add(NAS)
+    for _ in range(5):
+        home.restart_after_shutdown(nas)
+        home.run(900)
+    assert home.broken == {Rule.ENDLESS_CYCLE}

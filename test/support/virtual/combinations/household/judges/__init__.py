@@ -1,0 +1,49 @@
+"""Judges the harm that the operator does in a household. See docs/contributing/testing.md.
+
+The only inputs are the simulated world: the machines, the person's actions, the pods, the parts of a Node that the
+scheduler reads, and what `status` shows. This package must not import the operator, or copy its records.
+"""
+
+from typing import TYPE_CHECKING
+
+from virtual.combinations.household.judges.availability import AvailabilityJudge
+from virtual.combinations.household.judges.lost_work import LostWorkJudge
+from virtual.combinations.household.judges.waste import WasteJudge
+
+if TYPE_CHECKING:
+    from virtual.combinations.household.demand import Demand
+    from virtual.combinations.household.judges.rules import Rule
+
+
+class Judges:
+    """The judges of one machine.
+
+    Attributes:
+        violations: The time and the description of each rule's first violation.
+    """
+
+    def __init__(self, demand: Demand) -> None:
+        self.violations: dict[Rule, tuple[float, str]] = {}
+        self.lost_work = LostWorkJudge(demand, self._report)
+        self.availability = AvailabilityJudge(demand, self._report)
+        self.waste = WasteJudge(demand, self._report)
+        self._computer = demand.computer
+
+    def sample(self) -> None:
+        """Check the rules about states that last too long. Call it every few seconds."""
+        self.lost_work.sample()
+        self.availability.sample()
+        self.waste.sample()
+
+    def on_action(self) -> None:
+        """Note that the person has done something, which explains further evictions and power cycles."""
+        self.availability.on_action()
+        self.waste.on_action()
+
+    def on_power_off_command(self) -> None:
+        """Check a power-off command when it arrives, whether or not the machine obeys it."""
+        self.lost_work.on_power_off_command()
+        self.availability.on_power_off_command()
+
+    def _report(self, rule: Rule, text: str) -> None:
+        self.violations.setdefault(rule, (self._computer.world.now, f"{rule}: {self._computer.name} {text}"))
