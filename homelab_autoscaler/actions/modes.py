@@ -36,6 +36,7 @@ from homelab_autoscaler.formats.version import is_in_other_format
 from homelab_autoscaler.lifecycle.observation.snapshot_readers import claims_of
 from homelab_autoscaler.lifecycle.rules.requests import MachineRequest
 from homelab_autoscaler.lifecycle.status.display_status import describe_request
+from homelab_autoscaler.lifecycle.status.silence import POWER_BUTTON_HINT
 from homelab_autoscaler.power.result import USE_ANSWERS
 from homelab_autoscaler.runtime import ConflictError, patch_metadata
 from homelab_autoscaler.saved.marker import is_restored
@@ -55,7 +56,7 @@ from homelab_autoscaler.slot.requests import (
     why_kept_off,
 )
 from homelab_autoscaler.slot.unreadable import why_unreadable
-from homelab_autoscaler.views.power_off import describe_power_off, is_wake_only, why_stays_on
+from homelab_autoscaler.views.power_off import describe_power_off, is_silent, is_wake_only, why_stays_on
 from homelab_autoscaler.views.times import format_time_span
 
 if TYPE_CHECKING:
@@ -318,6 +319,8 @@ def set_off(
         outcome.warn(f"the operator does not power {slot.name} off, because {reason}.")
     elif (reclaim := find_reclaim(actor.client, slot)) and not reclaim.deleting:
         outcome.warn(f"{slot.name} is reclaimed, so the operator does not power it off until it is returned.")
+    elif is_silent(change.slot):
+        outcome.messages += _describe_silent_off(change.slot, force=force)
     elif change.slot.status.phase is not SlotPhase.OFF:
         pods = "; pods that cannot be evicted are deleted" if force and not slot.spec.probe else ""
         outcome.messages.append(f"{slot.name} will be {describe_power_off(slot, force=force)}{pods}")
@@ -328,6 +331,16 @@ def set_off(
         outcome.warn(f"`run` is still using {slot.name}. The mode off overrules it, so its command may fail.")
     outcome.warn(_operator_warning(actor, change.slot))
     return outcome
+
+
+def _describe_silent_off(slot: Node, *, force: bool) -> list[str]:
+    if force:
+        return [
+            f"{slot.name} does not respond, so its shutdown is tried once. {POWER_BUTTON_HINT} afterwards"
+        ]
+    if slot.status.display_status is DisplayStatus.OFF:
+        return []
+    return [f"{slot.name} is powered off only if it responds. If it is hung, add --force"]
 
 
 def _known_use(slot: Node) -> list[str]:

@@ -38,12 +38,15 @@ from homelab_autoscaler.cli.wait import (
     wait_seconds,
 )
 from homelab_autoscaler.lifecycle.rules.left_on import LEFT_ON
+from homelab_autoscaler.lifecycle.status.silence import POWER_BUTTON_HINT, describe_stopped_force
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview
+from homelab_autoscaler.slot.boot import Boot
+from homelab_autoscaler.slot.boot.force import force_end
 from homelab_autoscaler.slot.power_test import is_under_test, needs_retest
 from homelab_autoscaler.slot.requests import StoredRequests, find_keep_off
 from homelab_autoscaler.views.machine import find_machine
-from homelab_autoscaler.views.power_off import why_stays_on
+from homelab_autoscaler.views.power_off import is_silent, why_stays_on
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -130,7 +133,8 @@ def off(
     duration: ForOption = None,
     until: UntilOption = None,
     force: Annotated[
-        bool, typer.Option("--force", help="Power off despite use or a PodDisruptionBudget. Can lose data.")
+        bool,
+        typer.Option("--force", help="Power off despite use, a PodDisruptionBudget or a hang. Can lose data."),
     ] = False,
     wait: Annotated[bool, typer.Option("--wait", help="Wait until the machines are off, and show progress.")] = False,
     timeout: TimeoutOption = None,
@@ -147,7 +151,7 @@ def off(
         # Keep a machine off for the night
         homelab-autoscaler off gpu-1 --until 07:00
 
-        # Power off a machine whose drain is blocked
+        # Power off a machine that is hung, or whose drain is blocked
         homelab-autoscaler off mini-1 --force
     """
     _check_targets(machines, pool)
@@ -353,16 +357,27 @@ def _is_off(changed_at: datetime, machine: MachineObjects) -> bool:
     if machine.claim is not None and machine.claim.wants_machine and not find_keep_off(machine.slot, machine.at):
         raise CommandError(f"it is now requested by {describe_requester(machine.claim)}")
     status = machine.slot.status
+    has_reacted, is_forced = machine.at >= changed_at + _REACTION_TIME, _is_forced_while_silent(machine)
     if status.display_status is DisplayStatus.RECLAIMED:
-        raise CommandError("it is reclaimed, so it stays on")
+        raise CommandError(f"it is reclaimed, so it stays on{f'. {POWER_BUTTON_HINT}' if is_forced else ''}")
+    if has_reacted and (stopped_force := describe_stopped_force(machine.slot, machine.at)):
+        raise CommandError(stopped_force)
     if machine.observation.is_running and (reason := why_stays_on(machine.slot)):
         raise CommandError(f"it stays on, because {reason}")
     for condition in (*status.conditions, *(machine.claim.status.conditions if machine.claim else ())):
         is_lasting = condition.type in _LASTING_CONDITIONS or condition.reason == LEFT_ON
-        if is_lasting and condition.status == "True" and machine.at >= changed_at + _REACTION_TIME:
+        if is_lasting and condition.status == "True" and has_reacted and not is_forced:
             raise CommandError(condition.message)
     is_off = status.phase is SlotPhase.OFF and status.health is SlotHealth.OFFLINE
-    return is_off and not any(other.holds_machine for other in machine.claims)
+    may_be_on = is_forced or Boot.read(machine.slot).may_be_reported_on
+    return is_off and not may_be_on and not any(other.holds_machine for other in machine.claims)
+
+
+def _is_forced_while_silent(machine: MachineObjects) -> bool:
+    """Return whether `off --force` has yet to power off a machine that does not respond."""
+    slot = machine.slot
+    is_forced = force_end(find_keep_off(slot, machine.at), Boot.read(slot), machine.at) is not None
+    return is_forced and is_silent(slot) and slot.spec.has_shutdown
 
 
 on_app, off_app, auto_app, wake_app = map(single_command_app, (on, off, auto, wake))

@@ -29,6 +29,7 @@ def left_on(cause: Callable[[SlotSnapshot], str]) -> Callable[[GuardInput], Dela
         message = cause(inputs.snapshot)
         return Delay(LEFT_ON, message) if message else None
 
+    check.__name__ = cause.__name__
     return check
 
 

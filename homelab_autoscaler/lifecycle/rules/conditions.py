@@ -28,7 +28,6 @@ if TYPE_CHECKING:
 CIRCUIT_BUSY: Final = "CircuitBusy"
 NO_ANSWER: Final = "NoAnswer"
 STILL_REQUESTED: Final = "StillRequested"
-POWER_BUTTON_HINT: Final = "If the machine is still on, use its power button"
 _ALSO_ON_CLAIM: Final = frozenset(
     {ClaimCondition.JOB_FAILED, ClaimCondition.LOCKED, ClaimCondition.STARTUP_PAUSED, ClaimCondition.WAITING}
 )
@@ -136,10 +135,10 @@ def last_job_failure(snapshot: SlotSnapshot) -> list[Condition]:
     is_current = created_at is None or created_at <= (
         command.ended_at or snapshot.shutdown_progress.ended_at or created_at
     )
-    # A Job that could not reach a silent machine shows no fault, unless a user is waiting for it.
-    is_relevant = snapshot.is_running or snapshot.boot.is_reported_on or snapshot.is_forced or not command.refused_at
+    # A Job that could not reach a silent machine shows no fault.
+    is_relevant = snapshot.is_running or snapshot.boot.is_reported_on or not command.refused_at
     if command.error and command.failure is not Failure.INHIBITED and is_current and is_relevant:
-        message = f"a shutdown Job failed: {command.error}{'' if snapshot.is_running else f'. {POWER_BUTTON_HINT}'}"
+        message = f"a shutdown Job failed: {command.error}"
         return [new_condition(SlotCondition.JOB_FAILED, True, events.SHUTDOWN_JOB_FAILED, message)]
     if newest is not None and newest.status.reason in (Reason.STARTUP_JOB_FAILED, Reason.STARTUP_JOB_TIMEOUT):
         return [new_condition(SlotCondition.JOB_FAILED, True, str(newest.status.reason), newest.status.message)]

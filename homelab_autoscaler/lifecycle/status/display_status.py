@@ -26,7 +26,7 @@ from homelab_autoscaler.phase import (
     matching_rule,
     next_event,
 )
-from homelab_autoscaler.slot.boot.record import DevicePower, State
+from homelab_autoscaler.slot.boot.record import State
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -84,6 +84,8 @@ def describe_status(snapshot: SlotSnapshot, conditions: Sequence[Condition], set
     found = (find_condition(conditions, kind) for kind in kinds)
     problems = [entry.message for entry in found if entry and SlotCondition.severity(entry) is Severity.PROBLEM]
     problems += [progress] if status is DisplayStatus.PROBLEM else []
+    if stopped_force := silence.describe_stopped_force(snapshot.slot, snapshot.now):
+        return Display(DisplayStatus.PROBLEM, stopped_force)
     parts = [*problems[:1], *_describe_waits(snapshot, conditions)] or [progress]
     reasons = dict.fromkeys(part.rstrip(".") for part in (*parts, _describe_requests(snapshot)) if part)
     return Display(DisplayStatus.PROBLEM if problems else status, "; ".join(reasons) or NOT_REQUESTED)
@@ -128,9 +130,8 @@ def _describe_silent(snapshot: SlotSnapshot) -> Display | None:
 def _describe_unrequested_silence(snapshot: SlotSnapshot) -> Display:
     """Return Off only after the power device was asked."""
     boot = snapshot.boot
-    may_be_on = boot.state is State.SILENT and boot.device in {None, DevicePower.ON}
     is_unrecorded = boot.state is State.UP and state_reporting_step(snapshot.slot) is not None
-    if may_be_on or is_unrecorded:
+    if boot.may_be_reported_on or is_unrecorded:
         return Display(DisplayStatus.ON, silence.describe_reported_on(snapshot))
     return Display(DisplayStatus.OFF, _why_off(snapshot))
 

@@ -1,16 +1,24 @@
 """What users see of a machine that does not respond. See docs/design/boots.md#silent-machines."""
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.lifecycle.rules.silence import overdue_at
+from homelab_autoscaler.slot.boot import Boot
+from homelab_autoscaler.slot.boot.force import force_end
 from homelab_autoscaler.slot.boot.record import DevicePower, Silence, State
+from homelab_autoscaler.slot.requests import find_keep_off
 
 if TYPE_CHECKING:
+    from datetime import datetime
+
     from homelab_api.meta import Condition
+    from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.lifecycle.rules.requests import RequestInput
+
+POWER_BUTTON_HINT: Final = "If the machine is still on, use its power button"
 
 
 def silence_condition(inputs: RequestInput) -> Condition | None:
@@ -20,7 +28,7 @@ def silence_condition(inputs: RequestInput) -> Condition | None:
     if due_at is None or snapshot.now < due_at or snapshot.is_running or snapshot.is_reclaimed:
         return None
     if boot.state is State.NO_KUBELET:
-        message = "the machine answers its activity check, but its kubelet sends no heartbeat. Restart the kubelet"
+        message = f"{describe_reported_on(snapshot)}. Restart the kubelet"
         return new_condition(SlotCondition.POWER_UNKNOWN, True, "KubeletMissing", message)
     if boot.has_failed_boot and inputs.wakes:
         return new_condition(SlotCondition.POWER_UNKNOWN, True, "BootFailed", describe_failed_boot(snapshot))
@@ -40,6 +48,8 @@ def describe_failed_boot(snapshot: SlotSnapshot) -> str:
 
 def describe_reported_on(snapshot: SlotSnapshot) -> str:
     """Return the state of a silent machine whose device reports it on, or has not answered yet."""
+    if snapshot.boot.state is State.NO_KUBELET:
+        return "it answers its activity check, but its kubelet sends no heartbeat"
     if snapshot.boot.device is None:
         return "it has stopped responding, and its power device has not answered yet"
     return "it does not respond, but its power device reports it on, so it gets no power-off"
@@ -50,6 +60,22 @@ def _describe_fix(snapshot: SlotSnapshot) -> str:
         "It may be updating its firmware, checking its disks or disconnected. If it is hung, run "
         f"`homelab-autoscaler off {snapshot.slot.name} --force`"
     )
+
+
+def describe_stopped_force(slot: Node, now: datetime) -> str:
+    """Return why `off --force` has not powered off a machine that does not respond, and the fix. Otherwise ""."""
+    boot, off = Boot.read(slot), find_keep_off(slot, now)
+    if (
+        boot.state in {State.UP, State.STOPPING}
+        or off is None
+        or off.forced_at is None
+        or not force_end(off, boot, now)
+    ):
+        return ""
+    command, causes = boot.command, [delay.message for delay in slot.status.power_off_delays]
+    if command.ended_at and command.ended_at >= off.forced_at:
+        causes = [command.error or "its shutdown Job has failed"]
+    return f"`off --force` has not powered it off: {causes[0].rstrip('.')}. {POWER_BUTTON_HINT}" if causes else ""
 
 
 def describe_silent_off(snapshot: SlotSnapshot) -> str:

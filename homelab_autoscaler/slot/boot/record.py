@@ -255,6 +255,11 @@ class Boot(RecordWithDefaults):
         """Whether the machine does not respond as usual, but its device or its activity check shows that it is on."""
         return self.state is State.NO_KUBELET or (self.state is State.SILENT and self.device is DevicePower.ON)
 
+    @property
+    def may_be_reported_on(self) -> bool:
+        """Like `is_reported_on`, but also while the device has not answered yet."""
+        return self.is_reported_on or (self.state is State.SILENT and self.device is None)
+
     def outstanding_startup(self, now: datetime) -> Startup | None:
         """Return the startup that can still cause a boot, or None."""
         return self.startup if self.startup and now < self.startup.until else None
