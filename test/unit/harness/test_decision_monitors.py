@@ -2,12 +2,13 @@
 
 import pytest
 from harness.monitors.decisions import (
-    KeptOnAfterManualBoot,
+    KeptOnAfterBoot,
     NoCommandWithoutReason,
     NoPodPoweredOffUnevicted,
     NoPowerCycleWhileRequested,
     NoPowerOffUnderOwner,
     NoReclaimWithoutPowerButton,
+    NoShutdownWhileSilent,
 )
 from harness.monitors.history_builder import MANAGER, HistoryBuilder, timestamp_after
 from harness.monitors.power import OneOperationAtATime, WakesOnlyWhileClaimed
@@ -75,10 +76,6 @@ def reclaim_for_owner(history):
     return history.put("reclaim", "m", spec={"slotRef": {"name": "m"}, "source": "PowerButton"})
 
 
-def returned():
-    return reclaim_for_owner(press_button(with_owner())).delete("reclaim", "m", by="")
-
-
 def freeze(history, seconds):
     return history.put("group", "pool", by="", annotations={Freeze.annotation: timestamp_after(seconds)})
 
@@ -115,28 +112,25 @@ def cases(violations, valid):
     return pytest.mark.parametrize(("history", "is_violation"), params)
 
 
+def with_check(history):
+    return history.put("slot", "m", by="", spec={"activityCheck": {}})
+
+
 @cases(
     violations={
         "no claim": shut_down(press_button(with_owner())),
-        "other operating system": shut_down(fail(startup(with_owner()).command("on", "c-startup").power("up"))),
-        "window ends": shut_down(release(use(press_button(with_owner()).claim("c")))),
-        "autoscaler removes it": shut_down(release(use(press_button(with_owner()).claim("c")), "NodeDeleted", by="")),
-        "operator claims that a user deleted it": shut_down(
-            release(use(press_button(with_owner()).claim("c")), "DeletedByHand")
-        ),
+        "operator powered it on": shut_down(release(boot(with_owner()))),
+        "user deletes the claim": shut_down(unclaim(boot(with_owner()))),
+        "owner returns it": shut_down(reclaim_for_owner(press_button(with_owner())).delete("reclaim", "m", by="")),
         "schedule with the owner is deleted": shut_down(press_button(in_window(**OWNER)).delete("schedule", "hours")),
-        "woken after a user's delete": shut_down(press_button(shut_down(unclaim(boot(with_owner())))), "m-shutdown-2"),
-        "powered on after the return grace": shut_down(press_button(returned().power("off").wait(600))),
-        "operator ends the reclaim": shut_down(reclaim_for_owner(press_button(with_owner())).delete("reclaim", "m")),
+        "off that the operator wrote": shut_down(press_button(with_owner()).store(by=MANAGER, off={})),
     },
     valid={
         "no owner": shut_down(press_button(HistoryBuilder())),
-        "operator powered it on": shut_down(release(boot(with_owner()))),
-        "rebooted during the claim": shut_down(release(press_button(boot(with_owner()).power("off")))),
-        "user deletes the claim": shut_down(unclaim(use(press_button(with_owner()).claim("c")))),
+        "activity check": shut_down(press_button(with_check(with_owner()))),
+        "off": shut_down(press_button(with_owner()).store(off={})),
+        "power test": shut_down(in_power_test(press_button(with_owner()))),
         "kill switch": shut_down(press_button(in_window(killSwitch=True, **OWNER))),
-        "owner returns it": shut_down(returned()),
-        "restarted in the return grace": shut_down(press_button(returned().power("off"))),
     },
 )
 def test_power_off_under_owner_is_detected(history, is_violation):
@@ -146,13 +140,13 @@ def test_power_off_under_owner_is_detected(history, is_violation):
 @cases(
     violations={
         "claim expires in a window": boot(shut_down(release(boot(in_window()), "Expired")), "next"),
+        "startup fails": boot(shut_down(fail(comes_up(startup(in_window())))), "next"),
         "claim without an end is lost": boot(
             shut_down(fail(boot(HistoryBuilder(), call="Manual"), "MachineGone")), "next"
         ),
     },
     valid={
         "user deletes the claim": boot(shut_down(unclaim(boot(in_window()))), "next"),
-        "startup fails": boot(shut_down(fail(comes_up(startup(in_window())))), "next"),
         "window only allows claims": boot(shut_down(release(boot(in_window(mode="OnDemand")))), "next"),
         "window opens afterwards": boot(shut_down(release(boot(HistoryBuilder()))).schedule(ALWAYS_OPEN), "next"),
     },
@@ -247,40 +241,31 @@ def test_pod_powered_off_without_eviction_is_detected(history, is_violation):
     assert detects(NoPodPoweredOffUnevicted, history) == is_violation
 
 
+def booted_for(call):
+    history = startup(with_owner(), call=call).claim("c", "booting", committed=True)
+    return release(use(comes_up(history.command("on", "c-startup"))))
+
+
+def reclaimed_once():
+    return reclaim_for_owner(press_button(with_owner())).delete("reclaim", "m")
+
+
 @cases(
     violations={
-        "operator powered it on": reclaim_for_owner(release(boot(with_owner()))),
+        "operator powered it on": reclaim_for_owner(booted_for("Schedule")),
         "pool adopts machines": reclaim_for_owner(comes_up(adopting())),
+        "adopted": reclaim_for_owner(release(comes_up(adopting()).claim("c", call="Adopt"))),
+        "second reclaim": reclaim_for_owner(reclaimed_once()),
     },
     valid={
         "owner powered it on": reclaim_for_owner(press_button(with_owner())),
+        "wake": reclaim_for_owner(booted_for("Wake")),
+        "next boot": reclaim_for_owner(press_button(reclaimed_once().power("off"))),
         "slot was used before": reclaim_for_owner(press_button(shut_down(release(boot(adopting()))))),
     },
 )
-def test_reclaim_without_power_button_is_detected(history, is_violation):
+def test_reclaim_without_outside_boot_is_detected(history, is_violation):
     assert detects(NoReclaimWithoutPowerButton, history) == is_violation
-
-
-@pytest.mark.parametrize(("boot_id", "is_owners"), [("first", False), ("second", True)])
-def test_button_gives_the_operators_machine_to_its_owner_only_with_a_new_boot_id(boot_id, is_owners):
-    def report(history, ready, boot_id):
-        status = {"conditions": [{"type": "Ready", "status": ready}], "nodeInfo": {"bootID": boot_id}}
-        return history.put("node", "node-m", by="", status=status)
-
-    history = report(release(boot(with_owner())).delete("claim", "c").power("off"), "Unknown", "first")
-    history = report(history.command("on", "hand").power("up"), "True", boot_id)
-    assert detects(NoPowerOffUnderOwner, shut_down(history)) == is_owners
-
-
-@pytest.mark.parametrize(("boot_id", "was_asleep"), [("first", True), ("second", False)])
-def test_machine_that_a_job_starts_is_the_owners_only_with_the_reclaimed_boot_id(boot_id, was_asleep):
-    def started():
-        history = press_button(with_owner()).put("node", "node-m", by="", status={"nodeInfo": {"bootID": "first"}})
-        history = reclaim_for_owner(history).power("off").delete("reclaim", "m").delete("node", "node-m")
-        return release(boot(history).put("node", "node-m", by="", status={"nodeInfo": {"bootID": boot_id}}))
-
-    assert detects(NoPowerOffUnderOwner, shut_down(started())) == was_asleep
-    assert detects(NoReclaimWithoutPowerButton, reclaim_for_owner(started())) != was_asleep
 
 
 def ups(history, state):
@@ -514,7 +499,7 @@ def claimed():
 
 
 def wake_job(history, name="m-wake"):
-    return history.job(name, names.JOB_TYPE_WAKE)
+    return history.job(name, names.JOB_TYPE_WAKE).unsuspend(name)
 
 
 @cases(
@@ -633,17 +618,67 @@ def test_maintenance_wake_out_of_turn_is_detected(history, is_violation):
     assert detects(MaintenanceTakesTurns, history) == is_violation
 
 
-@pytest.mark.parametrize(
-    ("then", "is_violation"),
-    [
-        (lambda history: history.wait(30), True),
-        (lambda history: history.wait(120), False),
-        (lambda history: history.store(off={}), False),
-    ],
-    ids=["too early", "after keepFor", "after off"],
+def new_boot_id(history):
+    return history.put("node", "node-m", by="", status={"nodeInfo": {"bootID": "new"}})
+
+
+def manual_boot(history=None, **pool):
+    return new_boot_id(press_button((history or HistoryBuilder()).put("group", "pool", by="", spec=pool)))
+
+
+def set_off(history, **fields):
+    return history.store(off={"setAt": timestamp_after(len(history.entries)), **fields})
+
+
+@cases(
+    violations={
+        "during keepFor": shut_down(manual_boot(manualPowerOn={"keepFor": "2m"}).wait(30)),
+        "during the default keepFor": shut_down(manual_boot().wait(700)),
+        "earlier off": shut_down(manual_boot(set_off(HistoryBuilder()).wait(10))),
+        "check after the operator's boot": shut_down(release(new_boot_id(boot(with_check(HistoryBuilder()))))),
+    },
+    valid={
+        "after keepFor": shut_down(manual_boot(manualPowerOn={"keepFor": "2m"}).wait(120)),
+        "check after the idle timeout": shut_down(manual_boot(with_check(HistoryBuilder())).wait(600)),
+        "later off": shut_down(set_off(manual_boot())),
+        "no check after the operator's boot": shut_down(release(new_boot_id(boot(HistoryBuilder())))),
+    },
 )
-def test_shutdown_after_a_manual_boot_is_a_violation_during_keep_for(then, is_violation):
-    history = HistoryBuilder().put("group", "pool", by="", spec={"manualPowerOn": {"keepFor": "2m"}})
-    history = press_button(history.claim("c").delete("claim", "c"))
-    history.put("node", "node-m", by="", status={"nodeInfo": {"bootID": "new"}})
-    assert detects(KeptOnAfterManualBoot, shut_down(then(history))) == is_violation
+def test_shutdown_soon_after_a_boot_is_detected(history, is_violation):
+    assert detects(KeptOnAfterBoot, history) == is_violation
+
+
+def without_heartbeat(history, seconds=30):
+    unknown = {"conditions": [{"type": "Ready", "status": "Unknown"}]}
+    return boot(history).put("node", "node-m", by="", status=unknown).wait(seconds)
+
+
+def as_host():
+    return with_check(HistoryBuilder()).put("slot", "x", by="", spec={"dependsOn": ["m"]})
+
+
+@cases(
+    violations={
+        "no heartbeat": shut_down(without_heartbeat(HistoryBuilder(), 800)),
+        "off": shut_down(set_off(without_heartbeat(HistoryBuilder()))),
+        "failed boot": shut_down(fail(startup(HistoryBuilder()).power("booting").wait(400))),
+        "rebooting under a Ready Node": shut_down(boot(HistoryBuilder()).power("booting").wait(20)),
+        "unplugged under a Ready Node": shut_down(boot(HistoryBuilder()).unplug(100).wait(20)),
+        "check before a boot window": shut_down(without_heartbeat(with_check(HistoryBuilder()))),
+        "check of an owner's machine": shut_down(without_heartbeat(with_check(with_owner()), 800)),
+        "owner's machine in a power cut": shut_down(shed(without_heartbeat(with_owner()))),
+        "host in a power cut": shut_down(shed(without_heartbeat(as_host()))),
+        "failed probe": shut_down(HistoryBuilder().probe(responds=False)),
+        "old probe": shut_down(HistoryBuilder().probe(responds=True).wait(20)),
+    },
+    valid={
+        "Ready": shut_down(boot(HistoryBuilder())),
+        "reboot has just begun": shut_down(boot(HistoryBuilder()).power("booting").wait(10)),
+        "forced": shut_down(set_off(without_heartbeat(with_owner()), forcedAt=timestamp_after(40))),
+        "power cut": shut_down(shed(without_heartbeat(HistoryBuilder()))),
+        "check after a boot window": shut_down(without_heartbeat(with_check(HistoryBuilder()), 800)),
+        "probe": shut_down(HistoryBuilder().probe(responds=True)),
+    },
+)
+def test_shutdown_of_silent_machine_is_detected(history, is_violation):
+    assert detects(NoShutdownWhileSilent, history) == is_violation

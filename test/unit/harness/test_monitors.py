@@ -12,6 +12,7 @@ from harness.monitors.claims import (
     ValidPhaseTransitions,
 )
 from harness.monitors.history_builder import MANAGER, HistoryBuilder, timestamp_after
+from harness.monitors.hosts import HostOutlastsDependents
 from harness.monitors.power import (
     AllowedTargets,
     BoundedCommands,
@@ -28,7 +29,6 @@ from harness.monitors.reclaims import (
     ScheduleToggledOncePerRequest,
 )
 from harness.monitors.schedules import ClaimKeptDuringWindow, NoClaimLeftBehind, OffOutsideWindow
-from harness.monitors.standalone import HostOutlastsDependents, NoPowerOffWhileProbeFails
 from harness.monitors.system import BecomesIdle, ConvergesAfterFaults, NoSecretLeaks, TargetSizeMatchesClaims
 from harness.monitors.writes import ForeignMetadataPreserved, NoStaleLocksOrCordons, WritesHavePreconditions
 from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN
@@ -102,8 +102,26 @@ def failed_shutdowns(*, were_sent):
     return scenario
 
 
-def completed_after_unplugging(seconds):
-    return booted().power("up").unplug(seconds).wait(10).claim("c", "completed", committed=True)
+def with_node(ready="True"):
+    conditions = [{"type": "Ready", "status": ready}]
+    return booted().power("up").put("node", "node-m", by="", status={"conditions": conditions})
+
+
+def complete(scenario):
+    return scenario.claim("c", "completed", committed=True)
+
+
+def goes_silent(scenario):
+    return scenario.put("node", "node-m", by="", status={"conditions": [{"type": "Ready", "status": "Unknown"}]})
+
+
+def with_owner(scenario, **spec):
+    return scenario.put("slot", "m", by="", spec={"killIfCommands": ["steam"], **spec})
+
+
+def checked_during_reclaim(source):
+    scenario = booted().put("reclaim", "m", spec={"slotRef": {"name": "m"}, "source": source})
+    return scenario.job("a", names.JOB_TYPE_ACTIVITY).unsuspend("a")
 
 
 def override_until(seconds):
@@ -156,33 +174,35 @@ VIOLATIONS = {
         OneOperationAtATime,
         lambda: booted().job("c-startup-2", "startup", owner="c").unsuspend("c-startup-2").command("on", "c-startup-2"),
     ),
-    "S3 completed while on": (CompletedWhenOff, lambda: booted().claim("c", "completed", committed=True)),
-    "S3 plugged in again": (CompletedWhenOff, lambda: completed_after_unplugging(5)),
-    "S3 finalizer gone while on": (CompletedWhenOff, lambda: booted().put("claim", "c", finalizers=[])),
+    "S3 completed while on": (CompletedWhenOff, lambda: complete(with_node())),
+    "S3 completed while it responds but is not Ready": (CompletedWhenOff, lambda: complete(with_node("False"))),
+    "S3 completed during the boot": (CompletedWhenOff, lambda: complete(booted())),
+    "S3 owner and check": (CompletedWhenOff, lambda: complete(with_owner(with_node(), activityCheck={}))),
+    "S3 finalizer gone while on": (CompletedWhenOff, lambda: with_node().put("claim", "c", finalizers=[])),
     "S3 gone before its boot came up": (
         CompletedWhenOff,
         lambda: HistoryBuilder().claim("c", committed=True).command("on", "c-startup").delete("claim", "c"),
     ),
     "S3 handed to a claim that carries nothing": (
         CompletedWhenOff,
-        lambda: booted().claim("c", "failed", committed=True).claim("d", "pending").put("claim", "c", finalizers=[]),
+        lambda: with_node().claim("c", "failed", committed=True).claim("d", "pending").put("claim", "c", finalizers=[]),
     ),
     "S3 handed to a claim that ended": (
         CompletedWhenOff,
         lambda: (
-            booted()
+            with_node()
             .claim("d", "failed", committed=True)
             .claim("c", "failed", committed=True)
             .put("claim", "c", finalizers=[])
         ),
     ),
-    "S3 a node that is gone says nothing": (
+    "S3 completed before the kubelet has registered": (
         CompletedWhenOff,
         lambda: booted().power("up").claim("c", "completed", committed=True),
     ),
     "S3 an acknowledgement that nothing came of": (
         CompletedWhenOff,
-        lambda: shut_down(booted().power("up")).wait(10).claim("c", "completed", committed=True),
+        lambda: shut_down(with_node()).wait(10).claim("c", "completed", committed=True),
     ),
     "S4 delete by name": (WritesHavePreconditions, lambda: HistoryBuilder().send("DELETE", "/x", b"{}")),
     "S4 careless release": (
@@ -271,6 +291,7 @@ VIOLATIONS = {
             .unsuspend("s")
         ),
     ),
+    "S9 check during a game": (NoJobsWhileReclaimed, lambda: checked_during_reclaim("Agent")),
     "S9 a command": (
         NoJobsWhileReclaimed,
         lambda: booted().put("reclaim", "m", spec={"slotRef": {"name": "m"}}).job("s", "shutdown").command("off", "s"),
@@ -280,8 +301,6 @@ VIOLATIONS = {
         CompletedWhenOff,
         lambda: booted().power("up").probe(responds=True).command("off", "s").claim("c", "completed"),
     ),
-    "S20": (NoPowerOffWhileProbeFails, lambda: shut_down(booted().probe(responds=False))),
-    "S20 old response": (NoPowerOffWhileProbeFails, lambda: shut_down(booted().probe(responds=True).wait(20))),
     "S21 early startup": (HostOutlastsDependents, lambda: dependent_booted("booting")),
     "S21 host went down": (
         HostOutlastsDependents,
@@ -443,12 +462,17 @@ VIOLATIONS = {
 VALID_SCENARIOS = {
     "S1": (NoPowerOffWhileClaimed, lambda: shut_down(delete_claim(booted()))),
     "S2": (OneOperationAtATime, lambda: shut_down(booted())),
-    "S3 unplugged": (CompletedWhenOff, lambda: completed_after_unplugging(60)),
+    "S3 silent": (CompletedWhenOff, lambda: complete(goes_silent(with_node()))),
+    "S3 after the boot window": (CompletedWhenOff, lambda: complete(booted().wait(730))),
+    "S3 failed boot": (CompletedWhenOff, lambda: booted().claim("c", "failed")),
+    "S3 owner and no check": (CompletedWhenOff, lambda: complete(with_owner(with_node()))),
+    "S9 check after an outside boot": (NoJobsWhileReclaimed, lambda: checked_during_reclaim("PowerButton")),
+    "H1 owner and no check": (OffOutsideWindow, lambda: with_owner(scheduled_machine(ALWAYS_CLOSED)).wait(2000)),
     "S3": (CompletedWhenOff, lambda: shut_down(booted()).power("off").claim("c", "completed", committed=True)),
     "S3 handed to the live claim that carries the machine": (
         CompletedWhenOff,
         lambda: (
-            booted()
+            with_node()
             .claim("c", "failed", committed=True)
             .claim("d", "ready", committed=True)
             .put("claim", "c", finalizers=[])
@@ -490,7 +514,6 @@ VALID_SCENARIOS = {
     "S8": (TargetSizeMatchesClaims, lambda: booted().read_target(1)),
     "S9": (NoJobsWhileReclaimed, lambda: shut_down(booted()).put("reclaim", "m", spec={"slotRef": {"name": "m"}})),
     "S19": (ReadyOnlyAfterBoot, lambda: booting().power("up").claim("c", "ready")),
-    "S20": (NoPowerOffWhileProbeFails, lambda: shut_down(booted().probe(responds=True))),
     "S21 host just went down": (
         HostOutlastsDependents,
         lambda: dependent_booted().power("off", "h").wait(5).command("on", "c-wake"),
@@ -651,7 +674,7 @@ def test_leaked_secret_is_detected_in_objects_requests_and_logs(leak):
 
 def test_every_monitor_has_violation_scenario():
     shown = {monitor for monitor, _ in VIOLATIONS.values()} | {NoSecretLeaks}
-    in_decision_tests = {f"S{number}" for number in (*range(12, 17), *range(22, 26))}
+    in_decision_tests = {f"S{number}" for number in (*range(12, 17), 20, *range(22, 26))}
     in_decision_tests |= {"R6", "U1", "U2", "U3", "W1", "W2", "W3"}
     assert shown == {monitor for monitor in MONITORS if monitor.guarantee not in in_decision_tests}
     assert {monitor.guarantee for monitor in MONITORS} == {

@@ -17,13 +17,15 @@ from harness.monitors.claims import (
     ValidPhaseTransitions,
 )
 from harness.monitors.decisions import (
-    KeptOnAfterManualBoot,
+    KeptOnAfterBoot,
     NoCommandWithoutReason,
     NoPodPoweredOffUnevicted,
     NoPowerCycleWhileRequested,
     NoPowerOffUnderOwner,
     NoReclaimWithoutPowerButton,
+    NoShutdownWhileSilent,
 )
+from harness.monitors.hosts import HostOutlastsDependents
 from harness.monitors.power import (
     AllowedTargets,
     BoundedCommands,
@@ -42,7 +44,6 @@ from harness.monitors.reclaims import (
 )
 from harness.monitors.requests import ListedRequestsExist, OneClaimAtATime, UserRequestsKept
 from harness.monitors.schedules import ClaimKeptDuringWindow, NoClaimLeftBehind, OffOutsideWindow
-from harness.monitors.standalone import HostOutlastsDependents, NoPowerOffWhileProbeFails
 from harness.monitors.system import BecomesIdle, ConvergesAfterFaults, NoSecretLeaks, TargetSizeMatchesClaims
 from harness.monitors.ups import NoClaimOrShutdownBeforeResume, ShedMachinesReturn, ShedsOnlyWhatItMay
 from harness.monitors.wakes import IdleReleaseSparesNeededPods, MaintenanceTakesTurns, WakesOnlyForPod
@@ -69,12 +70,12 @@ MONITORS: Final[tuple[type[Monitor], ...]] = (
     NoJobsWhileReclaimed,
     AllowedTargets,
     NoSecretLeaks,
-    KeptOnAfterManualBoot,
+    KeptOnAfterBoot,
     NoPowerOffUnderOwner,
     NoPowerCycleWhileRequested,
     NoCommandWithoutReason,
     NoPodPoweredOffUnevicted,
-    NoPowerOffWhileProbeFails,
+    NoShutdownWhileSilent,
     HostOutlastsDependents,
     BecomesIdle,
     ReadyOnlyAfterBoot,

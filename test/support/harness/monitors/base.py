@@ -26,6 +26,8 @@ if TYPE_CHECKING:
 ACTIVE_PHASES = frozenset({"", "pending", "booting", "ready"})
 REACTION_TIME = timedelta(seconds=5)
 """How long the operator may need to notice a change on a busy test machine."""
+DETECTION_TIME = timedelta(seconds=20)
+"""One interval between probes or heartbeats, and the attempts that confirm a change."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -174,9 +176,9 @@ class ReplayState:
         count = bisect_right(results, self._now, key=lambda result: result[0])
         return results[count - 1][1] if count else ProbeState.NO_RESPONSE
 
-    def is_hidden(self, machine: str, at: datetime) -> bool:
-        """Return whether a person has made the machine look as if it were off."""
-        return any(name == machine and start <= at <= end for name, start, end in self.history.hidden)
+    def is_hidden(self, machine: str, since: datetime, until: datetime) -> bool:
+        """Return whether the machine has looked as if it were off for this whole time."""
+        return any(name == machine and start <= since and until <= end for name, start, end in self.history.hidden)
 
     def is_on(self, machine: str) -> bool:
         """Return whether the machine is actually powered."""
@@ -196,6 +198,12 @@ class Monitor(ABC):
         """Yield the violations in the final state. Called only if the scenario finished."""
         del state
         return iter(())
+
+
+def comes_up_at(machine: str, at: datetime, state: ReplayState) -> bool:
+    """Look ahead, because the history lists a change of power last among the entries with the same virtual time."""
+    changes = (entry for entry in state.history.entries if isinstance(entry, PowerChange))
+    return any((change.machine, change.power, change.at) == (machine, "up", at) for change in changes)
 
 
 def phase(claim: JsonObject | None) -> str:
@@ -242,8 +250,19 @@ def has_pending_request(slot: str, state: ReplayState) -> bool:
     node = state.objects.get(("node", body["spec"].get("kubernetesNodeName"))) if body else None
     if body is None or node is None or annotations(node).get(names.ANNOTATION_RECLAIM_REQUESTED) != "true":
         return False
-    schedules = [entry for entry in state.all("schedule") if (entry["spec"].get("slotRef") or {}).get("name") == slot]
-    return any(entry["spec"].get("killIfCommands") for entry in (body, *schedules))
+    return has_owner_now(slot, state)
+
+
+def has_owner_now(slot: str, state: ReplayState) -> bool:
+    """Return whether the slot or its schedule sets `killIfCommands`."""
+    specs = (entry["spec"] for entry in state.all("schedule"))
+    schedules = (spec for spec in specs if (spec.get("slotRef") or {}).get("name") == slot)
+    return any(spec.get("killIfCommands") for spec in (state.slot_spec(slot), *schedules))
+
+
+def has_check(slot: str, state: ReplayState) -> bool:
+    """Return whether the machine has an activity check."""
+    return state.slot_spec(slot).get("activityCheck") is not None
 
 
 def conditions(body: JsonObject) -> dict[str, str]:
@@ -315,6 +334,8 @@ def possible_user_sources(slot: str, at: datetime, state: ReplayState) -> set[st
     sources = sources_of(user.possible(at))
     if text is not None and StoredRequests.parse(text) is None:
         sources.add("Manual")
+    if user.wakes:
+        sources.add("Wake")
     if user.untested or _power_test(slot, state) is not None:
         sources.add("PowerTest")
     return sources

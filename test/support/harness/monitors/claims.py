@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING, Final
 from harness.monitors.base import (
     ACTIVE_PHASES,
     Monitor,
-    annotations,
     conditions,
     ended_by_reclaim,
+    has_check,
     is_committed,
     is_deleting,
     parse_timestamp,
@@ -16,10 +16,9 @@ from harness.monitors.base import (
     reclaims,
     requests_machine,
 )
-from harness.monitors.ground_truth import node_of, node_ready
+from harness.monitors.ground_truth import GroundTruthMonitor, boot_window, node_ready
 from harness.monitors.power import is_abandoned, is_deleted
 from harness.record import ObjectChange, PowerChange, PowerCommand
-from homelab_autoscaler.slot.boot import Boot
 from homelab_simulation.machines.machine import MANUAL_SENDER
 
 if TYPE_CHECKING:
@@ -42,85 +41,84 @@ _SLACK: Final = 5.0
 """Seconds of tolerance for a busy test machine."""
 
 
-class CompletedWhenOff(Monitor):
-    """A claim completes or loses its finalizer only when its machine is off, with no power-on pending.
+class CompletedWhenOff(GroundTruthMonitor):
+    """A claim completes or loses its finalizer only when its machine is off or does not respond.
 
-    An ended claim may instead hand its machine over to an active claim. If the Node is missing or the kubelet has not
-    started, the only available evidence is an acknowledged power-off. That is accepted if the machine powers off within
-    seconds. The operator cannot see that a person has powered the machine on again until its node is Ready.
-    A claim may also end while the machine stays on for that person, or because it is a standalone machine without an
-    activity check. The claims of a deleted slot end at once.
+    A released claim first waits for the boot that a Job has begun, for one boot window. An ended claim may instead hand
+    its machine over to an active claim. A claim may also end while the machine stays on: for a person who has powered
+    it on again, or because it has no activity check and is standalone or has an owner. The claims of a deleted slot
+    end at once.
     """
 
     guarantee = "S3"
 
     def __init__(self) -> None:
-        self._pending_on: set[str] = set()
-        self._acknowledged: dict[str, datetime] = {}
+        super().__init__()
+        self._started_at: dict[str, datetime] = {}
+        self._acknowledged_at: dict[str, datetime] = {}
         self._restarted_manually: set[str] = set()
 
-    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+    def check(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         if isinstance(entry, PowerCommand):
-            if entry.command == "on" and entry.sender != MANUAL_SENDER:
-                self._restarted_manually.discard(entry.machine)
-            elif entry.command == "on" and not state.is_on(entry.machine) and entry.machine not in self._pending_on:
-                self._restarted_manually.add(entry.machine)
-            if entry.command == "on" and entry.result == "accepted":
-                self._pending_on.add(entry.machine)
-                self._acknowledged.pop(entry.machine, None)
-            elif entry.command == "off":
-                self._pending_on.discard(entry.machine)
-                if entry.result in {"accepted", "unchanged"}:
-                    self._acknowledged[entry.machine] = entry.at
+            self._on_command(entry)
         elif isinstance(entry, PowerChange):
             if entry.power == "off":
-                self._pending_on.discard(entry.machine)
+                self._started_at.pop(entry.machine, None)
         elif entry.kind == "claim" and is_committed(entry.before):
             yield from self._check_release(entry, state)
+        for slot in list(self._started_at):
+            if state.power.get(slot) == "up" and node_ready(slot, state) == "True":
+                del self._started_at[slot]
+
+    def _on_command(self, entry: PowerCommand) -> None:
+        if entry.command == "off":
+            self._started_at.pop(entry.machine, None)
+            if entry.result in {"accepted", "unchanged"}:
+                self._acknowledged_at[entry.machine] = entry.at
+        elif entry.result == "accepted":
+            self._acknowledged_at.pop(entry.machine, None)
+            if entry.sender == MANUAL_SENDER:
+                self._restarted_manually.add(entry.machine)
+            else:
+                self._restarted_manually.discard(entry.machine)
+                self._started_at[entry.machine] = entry.at
 
     def _check_release(self, entry: ObjectChange, state: ReplayState) -> Iterator[str]:
         before, after = entry.before, entry.after
         assert before is not None
         completes = after is not None and phase(after) == "completed" and phase(before) != "completed"
-        finalizer_removed = after is None or not is_committed(after)
-        if not completes and not finalizer_removed:
+        if not completes and is_committed(after):
             return
         claim = after or before
         slot = claim["spec"]["slotRef"]["name"]
-        if is_deleted(slot, state):
-            return
         successors = [other for other in state.claims(slot) if is_committed(other) and phase(other) in ACTIVE_PHASES]
         handed_over = bool(successors) and phase(claim) in {"failed", "completed"} and not completes
-        slot_body = state.objects.get(("slot", slot))
-        power_unknown = slot_body is not None and conditions(slot_body).get("PowerUnknown") == "True"
-        is_exempt = handed_over or ended_by_reclaim(claim) or power_unknown or is_abandoned(slot_body, claim)
-        is_left_on = state.is_standalone(slot) and "activityCheck" not in state.slot_spec(slot)
-        if is_exempt or is_left_on or _stays_on_for_person(slot, state):
+        is_given_up = is_deleted(slot, state) or is_abandoned(state.objects.get(("slot", slot)), claim)
+        if handed_over or ended_by_reclaim(claim) or is_given_up or self._may_stay_on(slot, state):
             return
-        if (slot in self._restarted_manually or state.is_hidden(slot, entry.at)) and node_ready(slot, state) != "True":
-            return
-        if state.is_standalone(slot):
-            is_missing = not state.last_probe(slot).is_up
-        else:
-            is_missing = slot_body is not None and node_of(slot, state) is None
-        down = state.power.get(slot) != "up"
-        acknowledged_at = self._acknowledged.get(slot)
-        recently_acknowledged = acknowledged_at is not None and entry.at <= acknowledged_at + timedelta(seconds=_SLACK)
-        if acknowledged_at is not None and is_missing and down:
-            return
-        if recently_acknowledged and (is_missing or down):
-            return
-        if state.is_on(slot) or slot in self._pending_on:
-            change = "completed" if completes else "lost its finalizer"
-            yield f"claim {entry.name} {change} while machine {slot} is {state.power.get(slot, 'being powered on')}"
+        change = "completed" if completes else "lost its finalizer"
+        if phase(claim) != "failed" and self._awaits_boot(claim, entry.at, state):
+            yield f"claim {entry.name} {change} during the boot of machine {slot}"
+        elif state.is_on(slot) and self._responds(slot, entry.at, state):
+            yield f"claim {entry.name} {change} while machine {slot} is {state.power[slot]}"
 
+    def _may_stay_on(self, slot: str, state: ReplayState) -> bool:
+        is_left_on = (state.is_standalone(slot) or self.has_owner(slot, state)) and not has_check(slot, state)
+        return is_left_on or slot in self._restarted_manually
 
-def _stays_on_for_person(slot: str, state: ReplayState) -> bool:
-    """Return whether a person has powered the machine on, and the operator has recorded that."""
-    accepted = [entry for entry in state.commands if (entry.machine, entry.result) == (slot, "accepted")]
-    is_manual = not accepted or (accepted[-1].command, accepted[-1].sender) == ("on", MANUAL_SENDER)
-    record = annotations(state.objects.get(("slot", slot))).get(Boot.annotation, "")
-    return is_manual and (Boot.parse(record) or Boot()).manual
+    def _awaits_boot(self, claim: JsonObject, at: datetime, state: ReplayState) -> bool:
+        """The boot window begins with the Job, which can be long before its command."""
+        slot = claim["spec"]["slotRef"]["name"]
+        if slot not in self._started_at:
+            return False
+        began_at = parse_timestamp(claim["status"].get("powerRequestedAt")) or self._started_at[slot]
+        return at < min(began_at, self._started_at[slot]) + boot_window(slot, state) - timedelta(seconds=_SLACK)
+
+    def _responds(self, slot: str, at: datetime, state: ReplayState) -> bool:
+        """A Node stays Ready for a while after its machine has acknowledged a power-off."""
+        acknowledged_at = self._acknowledged_at.get(slot)
+        is_going_off = acknowledged_at is not None and at <= acknowledged_at + timedelta(seconds=_SLACK)
+        return node_ready(slot, state) != "Unknown" and not (is_going_off and state.power[slot] != "up")
 
 
 class ValidPhaseTransitions(Monitor):

@@ -2,17 +2,22 @@
 
 from abc import abstractmethod
 from datetime import timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from harness.monitors.base import (
+    DETECTION_TIME,
     REACTION_TIME,
     Monitor,
     annotations,
+    comes_up_at,
+    has_check,
+    has_owner_now,
     is_deleted_by_user,
     is_deleting,
     is_required_off,
     job_slot,
     job_type,
+    listed_sources,
     owner_uid,
     phase,
     reclaims,
@@ -20,8 +25,10 @@ from harness.monitors.base import (
 )
 from harness.monitors.ground_truth import (
     GroundTruthMonitor,
+    boot_window,
+    dependents_of,
     group_of,
-    has_kill_switch,
+    is_forced_by_user,
     is_forced_off,
     is_frozen,
     is_new_boot_id,
@@ -32,7 +39,7 @@ from harness.monitors.ground_truth import (
     node_ready,
 )
 from harness.monitors.user_requests import read_record, request_ends
-from harness.record import ObjectChange, PowerCommand
+from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
 from homelab_api.meta import parse_duration
 from homelab_autoscaler.slot.power_test import PowerTest
@@ -47,32 +54,14 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
 _REQUEST_KINDS: Final = frozenset({"claim", "schedule", "group", "reclaim"})
+_DEFAULT_IDLE_TIMEOUT: Final = "10m"
+_DEFAULT_KEEP_FOR: Final = timedelta(hours=2)
 
 
 def _powers_off(entry: RecordEntry, state: ReplayState) -> bool:
     """Return whether the entry is a command from a Job that powers off a running machine."""
     is_job_command = isinstance(entry, PowerCommand) and entry.sender != MANUAL_SENDER
     return is_job_command and (entry.command, entry.result) == ("off", "accepted") and state.is_on(entry.machine)
-
-
-class NoPowerOffUnderOwner(GroundTruthMonitor):
-    """A machine that has an owner is powered off only if it has a Node and the operator powered it on.
-
-    Who powered it on does not matter for the kill switch, or if a user deletes the claim or the NodeReclaim.
-    """
-
-    guarantee = "S13"
-
-    def check(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
-        if not _powers_off(entry, state) or not self.has_owner(entry.machine, state):
-            return
-        facts = self.facts[entry.machine]
-        if node_of(entry.machine, state) is None:
-            yield f"{entry.sender} powered {entry.machine} off although it has an owner and is not in the cluster"
-        elif not (facts.powered_on_by_operator or facts.returned_at or self.is_power_off_ordered(entry.machine, state)):
-            yield f"{entry.sender} powered {entry.machine} off although its owner powered it on"
-        elif self.runs_reclaimed_boot(entry.machine, state) and not self.is_power_off_ordered(entry.machine, state):
-            yield f"{entry.sender} powered {entry.machine} off although its owner had only suspended it"
 
 
 class UnsuspendMonitor(GroundTruthMonitor):
@@ -107,64 +96,144 @@ class UnsuspendMonitor(GroundTruthMonitor):
                 yield from self.check_unsuspend(job, entry.at, state)
 
 
-class KeptOnAfterManualBoot(UnsuspendMonitor):
-    """A machine that a person boots without a claim gets no shutdown during `manualPowerOn.keepFor`.
+class NoPowerOffUnderOwner(UnsuspendMonitor):
+    """A machine that has an owner and no activity check is shut down only for *off*, a power test or by force."""
 
-    *Off*, a power test, a forced shutdown, an adoption, a reclaim and a user's deletion of its claim end that time.
+    guarantee = "S13"
+
+    def check_unsuspend(self, job: JsonObject, at: datetime, state: ReplayState) -> Iterator[str]:
+        slot = job_slot(job)
+        if job_type(job) != names.JOB_TYPE_SHUTDOWN or not self.has_owner(slot, state) or has_check(slot, state):
+            return
+        if not (is_required_off(slot, at, state) or is_forced_off(slot, at, state)):
+            yield f"{slot} is shut down although it has an owner and no activity check"
+
+
+class _Start(NamedTuple):
+    """A power-on. `is_outside` means that a person sent it, and that no startup can explain the boot."""
+
+    at: datetime
+    is_outside: bool
+
+
+class KeptOnAfterBoot(UnsuspendMonitor):
+    """A person has time to use a node after its boot.
+
+    A node with an activity check gets no shutdown during the idle timeout. A node without an owner that a person boots
+    without a claim gets none during `keepFor`. A later *off*, a power test, a forced shutdown, an adoption, a reclaim
+    and a user's deletion of its claim end that time.
     """
 
     guarantee = "S12"
 
     def __init__(self) -> None:
         super().__init__()
-        self._booted_at: dict[str, datetime] = {}
-        self._slots_with_manual_start: set[str] = set()
+        self._starts: dict[str, _Start] = {}
+        self._kept_until: dict[str, datetime | None] = {}
 
     def check(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         yield from super().check(entry, state)
-        if isinstance(entry, PowerCommand) and entry.command == "on":
-            self._booted_at.pop(entry.machine, None)
-            self._slots_with_manual_start.discard(entry.machine)
-            if (entry.sender, entry.result) == (MANUAL_SENDER, "accepted") and not self._may_be_operators(entry, state):
-                self._slots_with_manual_start.add(entry.machine)
+        if isinstance(entry, PowerCommand) and (entry.command, entry.result) == ("on", "accepted"):
+            self._starts[entry.machine] = _Start(entry.at, not _may_be_operators(entry, state))
+            self._kept_until[entry.machine] = None
+        elif isinstance(entry, PowerChange) and entry.power == "off":
+            self._kept_until.pop(entry.machine, None)
         elif isinstance(entry, ObjectChange) and entry.kind == "node" and is_new_boot_id(entry):
-            for slot in list(self._slots_with_manual_start):
-                if node_of(slot, state) == entry.after and self.facts[slot].was_used and not state.claims(slot):
-                    self._booted_at[slot] = entry.at
-        self._booted_at = {
-            slot: at for slot, at in self._booted_at.items() if not _has_keep_for_ended(slot, entry.at, state)
+            for slot, until in self._kept_until.items():
+                if until is None and node_of(slot, state) == entry.after:
+                    self._kept_until[slot] = entry.at + self._time_after_boot(slot, state)
+        self._kept_until = {
+            slot: until for slot, until in self._kept_until.items() if not self._has_ended(slot, entry.at, state)
         }
 
-    def _may_be_operators(self, start: PowerCommand, state: ReplayState) -> bool:
-        window = timedelta(seconds=state.history.settings.boot_window(None, None))
-        startups = (entry for entry in state.commands if (entry.machine, entry.command) == (start.machine, "on"))
-        return any(entry.sender != MANUAL_SENDER and start.at < entry.at + window for entry in startups)
+    def _time_after_boot(self, slot: str, state: ReplayState) -> timedelta:
+        pool = (group_of(slot, state) or {}).get("spec", {})
+        idle_timeout = parse_duration(pool.get("wakeOnDemand", {}).get("idleTimeout", _DEFAULT_IDLE_TIMEOUT))
+        grace = idle_timeout if has_check(slot, state) else timedelta()
+        if not self._starts[slot].is_outside or self.has_owner(slot, state) or state.claims(slot):
+            return grace
+        if keep_for := (pool.get("manualPowerOn") or {}).get("keepFor"):
+            return max(grace, parse_duration(keep_for))
+        return grace or _DEFAULT_KEEP_FOR
+
+    def _has_ended(self, slot: str, at: datetime, state: ReplayState) -> bool:
+        record, start = read_record(state.objects.get(("slot", slot))), self._starts[slot]
+        set_at = record.off and record.off.set_at
+        is_earlier_off = start.is_outside and set_at and set_at < start.at - REACTION_TIME
+        is_off = is_required_off(slot, at, state) and not is_earlier_off
+        is_taken_over = record.adopted or record.untested or reclaims(slot, state)
+        is_deleted = any(map(is_deleted_by_user, state.claims(slot)))
+        return bool(is_off or is_taken_over or is_deleted or is_forced_off(slot, at, state))
+
+    def check_unsuspend(self, job: JsonObject, at: datetime, state: ReplayState) -> Iterator[str]:
+        del state
+        until = self._kept_until.get(job_slot(job))
+        if job_type(job) == names.JOB_TYPE_SHUTDOWN and until and at < until - REACTION_TIME:
+            yield f"{job_slot(job)} is shut down although its boot keeps it on until {until:%H:%M:%S}"
+
+
+def _may_be_operators(start: PowerCommand, state: ReplayState) -> bool:
+    window = boot_window(start.machine, state)
+    startups = (entry for entry in state.commands if (entry.machine, entry.command) == (start.machine, "on"))
+    return any(entry.sender != MANUAL_SENDER and start.at < entry.at + window for entry in startups)
+
+
+class NoShutdownWhileSilent(UnsuspendMonitor):
+    """No shutdown Job is unsuspended for a machine that has not responded for 20 seconds.
+
+    `off --force` is exempt. So is a node without an owner or dependents in a power cut or under a kill switch, or if
+    it runs, has an activity check and has had no heartbeat for a boot window.
+    """
+
+    guarantee = "S20"
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._down_since: dict[str, datetime] = {}
+        self._unknown_since: dict[str, datetime] = {}
+
+    def check(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        yield from super().check(entry, state)
+        if isinstance(entry, PowerChange) and entry.power == "up":
+            self._down_since.pop(entry.machine, None)
+        elif isinstance(entry, PowerChange):
+            self._down_since.setdefault(entry.machine, entry.at)
+        elif isinstance(entry, ObjectChange) and entry.kind in {"node", "slot"}:
+            slots = (body["metadata"]["name"] for body in state.all("slot"))
+            unknown = (slot for slot in slots if node_ready(slot, state) == "Unknown")
+            self._unknown_since = {slot: self._unknown_since.get(slot, entry.at) for slot in unknown}
 
     def check_unsuspend(self, job: JsonObject, at: datetime, state: ReplayState) -> Iterator[str]:
         slot = job_slot(job)
-        keep_for = ((group_of(slot, state) or {}).get("spec", {}).get("manualPowerOn") or {}).get("keepFor")
-        is_early = (
-            keep_for
-            and slot in self._booted_at
-            and at < self._booted_at[slot] + parse_duration(keep_for) - REACTION_TIME
-        )
-        is_ordinary = job_type(job) == names.JOB_TYPE_SHUTDOWN and not is_forced_off(slot, at, state)
-        if is_early and is_ordinary and not self.has_owner(slot, state):
-            yield f"{slot} is shut down although a person powered it on less than {keep_for} ago"
+        if job_type(job) != names.JOB_TYPE_SHUTDOWN or is_forced_by_user(slot, at, state):
+            return
+        if self._is_silent(slot, at, state) and not self._is_exempt(slot, at, state):
+            yield f"Job {job['metadata']['name']} was unsuspended although {slot} does not respond"
 
+    def _is_silent(self, slot: str, at: datetime, state: ReplayState) -> bool:
+        since = at - DETECTION_TIME
+        if state.is_standalone(slot):
+            return not any(result.is_up for time, result in state.history.probes.get(slot, ()) if since < time <= at)
+        is_down = self._down_since.get(slot, at) < since and not comes_up_at(slot, at, state)
+        # The end of a hidden period can be noted a few seconds late.
+        is_hidden = state.is_hidden(slot, since, at + REACTION_TIME)
+        return is_down or is_hidden or self._unknown_since.get(slot, at) < at - state.history.max_lag - REACTION_TIME
 
-def _has_keep_for_ended(slot: str, at: datetime, state: ReplayState) -> bool:
-    record = read_record(state.objects.get(("slot", slot)))
-    is_taken_over = record.adopted or record.untested or reclaims(slot, state)
-    is_deleted = any(map(is_deleted_by_user, state.claims(slot)))
-    return bool(is_taken_over or is_deleted or is_required_off(slot, at, state) or has_kill_switch(slot, state))
+    def _is_exempt(self, slot: str, at: datetime, state: ReplayState) -> bool:
+        if state.is_standalone(slot) or has_owner_now(slot, state) or dependents_of(slot, state):
+            return False
+        # Kubernetes reports a missing heartbeat up to a minute late.
+        is_overdue = at >= self._unknown_since.get(slot, at) + boot_window(slot, state) - timedelta(minutes=1)
+        may_answer_check = has_check(slot, state) and is_overdue and state.power.get(slot) == "up"
+        return may_answer_check or is_forced_off(slot, at, state)
 
 
 def _changes_user_request(change: ObjectChange, state: ReplayState) -> bool:
     def requests(slot: JsonObject | None) -> tuple[object, ...]:
         record = read_record(slot)
         current = {key for key, end in request_ends(record).items() if end is None or change.at < end}
-        return current, record.off, record.adopted, record.untested, annotations(slot).get(PowerTest.annotation)
+        test = annotations(slot).get(PowerTest.annotation)
+        return current, record.off, record.wake, record.adopted, record.untested, test
 
     return not state.author(change) and requests(change.before) != requests(change.after)
 
@@ -172,7 +241,7 @@ def _changes_user_request(change: ObjectChange, state: ReplayState) -> bool:
 class NoPowerCycleWhileRequested(UnsuspendMonitor):
     """A machine is not powered off and on again if it was requested the whole time.
 
-    A failed startup, *off*, the kill switch and a user who deletes the claim each interrupt the request.
+    *Off*, the kill switch and a user who deletes the claim each interrupt the request. A failed startup does not.
     """
 
     guarantee = "S14"
@@ -318,23 +387,48 @@ def _removal_was_attempted(pod: JsonObject, before: datetime, state: ReplayState
 
 
 class NoReclaimWithoutPowerButton(GroundTruthMonitor):
-    """The operator reclaims a machine for its owner only if the owner powered it on, or rebooted it while idle.
+    """The operator reclaims a machine for its owner at most once in each boot, and not after a startup or an adoption.
 
-    In a pool that adopts machines, a machine that was never claimed or shut down is adopted instead, unless its
-    schedule or a power cut forbids claims.
+    A boot that only `wake` requests is the owner's. In a pool that adopts machines, a machine that was never claimed
+    or shut down is adopted instead, unless its schedule or a power cut forbids claims.
     """
 
     guarantee = "R6"
 
+    def __init__(self) -> None:
+        super().__init__()
+        self._used: set[str] = set()
+        self._objections: dict[str, tuple[datetime, str]] = {}
+
     def check(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
-        if not isinstance(entry, ObjectChange) or entry.kind != "reclaim" or not entry.created:
-            return
-        if (entry.after or {})["spec"].get("source") != "PowerButton" or not state.author(entry):
-            return
-        facts = self.facts[entry.name]
-        adopts = (group_of(entry.name, state) or {}).get("spec", {}).get("adoptRunningMachines", True)
-        may_claim = not self.is_outside_window(entry.name, entry.at, state) and not is_shed(entry.name, state)
-        if not (facts.button_pressed or facts.rebooted_while_idle or self.runs_reclaimed_boot(entry.name, state)):
-            yield f"machine {entry.name} was reclaimed for its owner although a Job powered it on"
-        elif adopts and not (facts.was_used or facts.shutdown_sent) and may_claim:
-            yield f"machine {entry.name} was reclaimed for its owner instead of being adopted"
+        if isinstance(entry, PowerCommand):
+            if entry.sender != MANUAL_SENDER:
+                self._used.add(entry.machine)
+        elif isinstance(entry, PowerChange):
+            # Of the entries with the same time, power changes come last.
+            if entry.machine in self._objections and self._objections[entry.machine][0] < entry.at:
+                del self._objections[entry.machine]
+        elif entry.kind == "claim" and entry.after:
+            self._on_claim_change(entry)
+        elif entry.kind == "reclaim" and entry.created:
+            if entry.after["spec"].get("source") == "PowerButton" and state.author(entry):
+                yield from self._check_reclaim(entry.name, entry.at, state)
+                self._objections[entry.name] = (entry.at, "it was reclaimed earlier in this boot")
+            self._used.add(entry.name)
+
+    def _on_claim_change(self, entry: ObjectChange) -> None:
+        claim = entry.after
+        self._used.add(slot := claim["spec"]["slotRef"]["name"])
+        sources = {claim["spec"]["request"]["call"], *listed_sources(claim)}
+        if entry.created and "Adopt" in sources:
+            self._objections[slot] = (entry.at, "it was adopted")
+        elif (phase(entry.before), phase(claim)) == ("booting", "ready") and "Wake" not in sources:
+            self._objections[slot] = (entry.at, "a claim has started it")
+
+    def _check_reclaim(self, slot: str, at: datetime, state: ReplayState) -> Iterator[str]:
+        adopts = (group_of(slot, state) or {}).get("spec", {}).get("adoptRunningMachines", True)
+        may_claim = not self.is_outside_window(slot, at, state) and not is_shed(slot, state)
+        if slot in self._objections:
+            yield f"machine {slot} was reclaimed for its owner although {self._objections[slot][1]}"
+        elif adopts and slot not in self._used and may_claim:
+            yield f"machine {slot} was reclaimed for its owner instead of being adopted"

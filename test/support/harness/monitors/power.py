@@ -131,7 +131,7 @@ class OneOperationAtATime(Monitor):
 
 
 class WakesOnlyWhileClaimed(Monitor):
-    """A wake Job only powers on. It is created only for a claimed machine that has no other Job and may start now.
+    """A wake Job only powers on. It is unsuspended only for a claimed machine that may start and has no other Job.
 
     The startup must be harmless, unless it is that of a standalone machine with a ready claim. With threads, an
     objection can begin just after the operator's last check.
@@ -151,19 +151,19 @@ class WakesOnlyWhileClaimed(Monitor):
         self._allowed_until |= dict.fromkeys(self._allowed, entry.at)
         slots = (body["metadata"]["name"] for body in state.all("slot"))
         self._allowed = {slot for slot in slots if not _why_no_wake(slot, entry.at, state)}
-        if entry.kind != "job" or not entry.created or job_type(entry.after) != names.JOB_TYPE_WAKE:
+        if unsuspended_job(entry) is None or job_type(entry.after) != names.JOB_TYPE_WAKE:
             return
         slot = job_slot(entry.after)
         for other in state.all("job"):
             is_rival = other is not entry.after and job_slot(other) == slot and not is_finished(other)
             if is_rival and job_type(other) in {*LIFECYCLE_JOB_TYPES, names.JOB_TYPE_WAKE}:
-                yield f"Job {entry.name} was created while Job {other['metadata']['name']} runs"
+                yield f"Job {entry.name} was unsuspended while Job {other['metadata']['name']} runs"
         is_ready = any(phase(claim) == "ready" for claim in state.claims(slot))
         if not (_is_harmless(slot, state) or (state.is_standalone(slot) and is_ready)):
-            yield f"Job {entry.name} was created although the startup of {slot} is not harmless"
+            yield f"Job {entry.name} was unsuspended although the startup of {slot} is not harmless"
         may_have_raced = slot in self._allowed_until and entry.at <= self._allowed_until[slot] + REACTION_TIME
         if (state.history.single_threaded or not may_have_raced) and (reason := _why_no_wake(slot, entry.at, state)):
-            yield f"Job {entry.name} was created although {slot} {reason}"
+            yield f"Job {entry.name} was unsuspended although {slot} {reason}"
 
 
 def _is_harmless(slot: str, state: ReplayState) -> bool:
@@ -247,7 +247,7 @@ def sent_nothing(job_name: str, state: ReplayState) -> bool:
 
 
 class NoJobsWhileReclaimed(Monitor):
-    """No startup or shutdown Job is unsuspended while the slot has a NodeReclaim.
+    """No Job is unsuspended while the slot has a NodeReclaim, except the activity check after an outside boot.
 
     A Job that was created before the reclaim may still be unsuspended until `JobsStopped` is True. The operator then
     stops it.
@@ -263,10 +263,11 @@ class NoJobsWhileReclaimed(Monitor):
         if created is not None and self._reclaim_for(job_slot(created), state) is not None:
             self._created_during_reclaim.add(created["metadata"]["name"])
         job = unsuspended_job(entry)
-        if job is not None and job_type(job) != names.JOB_TYPE_RECLAIM:
-            reclaim = self._reclaim_for(job_slot(job), state)
-            stopped = reclaim is not None and conditions(reclaim).get("JobsStopped") == "True"
-            if reclaim is not None and (stopped or job["metadata"]["name"] in self._created_during_reclaim):
+        reclaim = job and self._reclaim_for(job_slot(job), state)
+        if reclaim and job_type(job) != names.JOB_TYPE_RECLAIM:
+            is_check = job_type(job) == names.JOB_TYPE_ACTIVITY and reclaim["spec"].get("source") == "PowerButton"
+            stopped = conditions(reclaim).get("JobsStopped") == "True"
+            if not is_check and (stopped or job["metadata"]["name"] in self._created_during_reclaim):
                 yield f"Job {job['metadata']['name']} was unsuspended while slot {job_slot(job)} is reclaimed"
         if (
             isinstance(entry, PowerCommand)

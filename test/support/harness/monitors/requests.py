@@ -23,7 +23,7 @@ from harness.monitors.base import (
 )
 from harness.monitors.ground_truth import (
     GroundTruthMonitor,
-    group_of,
+    dependents_of,
     has_kill_switch,
     is_frozen,
     is_shed,
@@ -188,16 +188,11 @@ def _possible_sources(slot: str, at: datetime, state: ReplayState) -> set[str]:
     """Return the sources for which other objects than the claim show that they can request the machine."""
     body = state.objects["slot", slot]
     rollouts = RolloutRecord.parse(annotations(body).get(RolloutRecord.annotation, ""))
-    dependents = (
-        other["metadata"]["name"] for other in state.all("slot") if slot in other["spec"].get("dependsOn", ())
-    )
-    has_keep_for = "manualPowerOn" in (group_of(slot, state) or {}).get("spec", {})
-    is_kept_after_boot = has_keep_for or body["spec"].get("activityCheck") or state.is_standalone(slot)
     evidence = {
         "Adopt": read_record(body).adopted,
-        "Dependency": any(state.claims(name) or state.is_on(name) for name in dependents),
+        "Dependency": any(state.claims(name) or state.is_on(name) for name in dependents_of(slot, state)),
         "IncreaseSize": has_workload(slot, state),
-        "ManualPowerOn": is_kept_after_boot and (state.is_on(slot) or node_ready(slot, state) == "True"),
+        "ManualPowerOn": state.is_on(slot) or node_ready(slot, state) == "True",
         "Rollout": rollouts and rollouts.active,
         "Schedule": schedules_of(slot, state),
         "WakeOnDemand": may_wake_on_demand(slot, state),

@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING, Final
 from harness.monitors.base import (
     Monitor,
     annotations,
+    has_check,
+    has_owner_now,
     is_by_operator,
     is_deleted_by_user,
     is_deleting,
@@ -39,7 +41,7 @@ if TYPE_CHECKING:
 _SLACK: Final = timedelta(seconds=5)
 """How stale a cache may be on a busy test machine."""
 _SOURCES_BY_END_REASON: Final = {
-    "Expired": {"Manual", "Script", "PowerTest", "ManualPowerOn", "Dependency", "Rollout", "Maintenance"},
+    "Expired": {"Manual", "Script", "Wake", "PowerTest", "ManualPowerOn", "Dependency", "Rollout", "Maintenance"},
     "Idle": {"WakeOnDemand", "IncreaseSize"},
     "ScheduleEnded": {"Schedule"},
     "Unclaimed": {"Manual", "Adopt"},
@@ -112,7 +114,8 @@ def _evaluate_window(body: JsonObject, at: datetime, previous: WindowState | Non
 class OffOutsideWindow(Monitor):
     """After its window, a machine stays on no longer than the grace period, the drain and one shutdown.
 
-    Reclaimed machines and claims that are allowed outside the window are exempt. So are invalid schedules.
+    Reclaimed machines and claims that are allowed outside the window are exempt. So are invalid schedules, and machines
+    that have an owner and no activity check.
     """
 
     guarantee = "H1"
@@ -160,10 +163,16 @@ def is_on_demand_outside(window: WindowState, state: ReplayState) -> bool:
 
 def _is_exempt(machine: str, window: WindowState, now: datetime, state: ReplayState) -> bool:
     reclaimed = any(body["spec"]["slotRef"]["name"] == machine for body in state.all("reclaim"))
-    return reclaimed or any(
-        may_be_requested_by_user(machine, now, state)
-        or (is_on_demand_outside(window, state) and listed_sources(claim) != {"Schedule"})
-        for claim in filter(requests_machine, state.claims(machine))
+    is_left_on = has_owner_now(machine, state) and not has_check(machine, state) and not window.machine.spec.kill_switch
+    return (
+        reclaimed
+        or is_left_on
+        or any(
+            may_be_requested_by_user(machine, now, state)
+            or "ManualPowerOn" in listed_sources(claim)
+            or (is_on_demand_outside(window, state) and listed_sources(claim) != {"Schedule"})
+            for claim in filter(requests_machine, state.claims(machine))
+        )
     )
 
 

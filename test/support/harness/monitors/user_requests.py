@@ -25,6 +25,7 @@ class UserRequests:
         off: The user's *off*, which may have ended.
         off_removed_at: When a user last removed an *off* that had not ended.
         untested: A user has asked that the machine stays on until its first power test.
+        wakes: A user has run `wake`, and the operator has not removed that request yet.
         made_at: When a user made each request in `ends`. A renewal does not change this.
     """
 
@@ -34,6 +35,7 @@ class UserRequests:
     off: UserRequest | None = None
     off_removed_at: datetime | None = None
     untested: bool = False
+    wakes: bool = False
     made_at: dict[str, datetime] = field(default_factory=dict)
 
     def possible(self, at: datetime) -> set[str]:
@@ -63,6 +65,7 @@ class UserRequests:
         if self.is_off(at) and record.off is None:
             self.off_removed_at = at
         self.ends, self.off, self.untested = ends, record.off, record.untested
+        self.wakes = record.wake is not None
         if record.on is None or not record.on.applied:
             self.applied_uid = ""
 
@@ -72,6 +75,7 @@ class UserRequests:
             self.ends.pop(key, None)
             self.in_doubt.remove(key)
         self.untested &= record.untested
+        self.wakes &= record.wake is not None
 
     def on_applied_claim(self, uid: str, expires_at: datetime | None, at: datetime) -> None:
         """Set *on* for a NodeClaim that a user has created or changed."""

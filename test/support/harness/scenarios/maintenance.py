@@ -78,13 +78,7 @@ def _wait_for_end_of_wake(pool: VirtualPool, machine: str) -> None:
 
 MAINTENANCE_SCENARIOS: Final = (
     Scenario(maintenance_wake, virtual_only=True),
-    # The slot copies the failed claim before or after its shutdown begins. No decision reads the copied attempts.
-    Scenario(
-        maintenance_boot_fails,
-        machine={"dead": True},
-        benign=(r"slot .*lastClaim\.\w*hutdownAttempt.*",),
-        virtual_only=True,
-    ),
+    Scenario(maintenance_boot_fails, machine={"dead": True}, virtual_only=True),
     Scenario(maintenance_extended_by_cordon, virtual_only=True),
     Scenario(autoscaler_shares_maintenance_claim, virtual_only=True),
     Scenario(window_opens_during_maintenance, virtual_only=True),

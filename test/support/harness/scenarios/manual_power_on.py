@@ -2,8 +2,10 @@
 
 from typing import TYPE_CHECKING, Any, Final
 
+from virtual.activity import ACTIVITY_CHECK
+
 from harness.owner import RECLAIM_COMMANDS, MachineOwner
-from harness.scenarios.lifecycle import ACTIVATION_PATHS, Scenario, boot
+from harness.scenarios.lifecycle import ACTIVATION_PATHS, Scenario, boot, wait_until_asleep
 from harness.scenarios.schedules import wait_until_active_and_ready
 from harness.schedule import ALWAYS_OPEN, ScheduleClient
 from homelab_api import names
@@ -15,7 +17,7 @@ if TYPE_CHECKING:
 
 
 def window_borrows_owners_machine(pool: VirtualPool, machine: str) -> None:
-    """A window takes a machine that its owner powered on. Then the schedule is deleted, and the machine stays on."""
+    """A window takes a machine that its owner powered on. Then the schedule is deleted, and it is left on."""
     schedule = ScheduleClient(pool)
     schedule.define(machine, ALWAYS_OPEN)
     wait_until_active_and_ready(pool, machine)
@@ -26,14 +28,25 @@ def window_borrows_owners_machine(pool: VirtualPool, machine: str) -> None:
 
 def owner_powers_on_after_shutdown(pool: VirtualPool, machine: str) -> None:
     """The owner powers the machine on again before its Node stops being Ready."""
+    _shut_down(pool)
     MachineOwner(pool, machine).set_reclaim_commands(*RECLAIM_COMMANDS)
-    _power_on_after_shutdown(pool)
+    _power_on_soon(pool)
+
+
+def owner_logs_out(pool: VirtualPool, machine: str) -> None:
+    """The owner powers the machine on, uses it and logs out. The reclaim ends, and the machine is shut down."""
+    pool.use.login = "alice is logged in"
+    _owner_powers_on(pool, machine)
+    pool.pass_time(600)
+    assert MachineOwner(pool, machine).phase == "Held"
+    pool.use.login = ""
 
 
 def kept_on_after_shutdown(pool: VirtualPool, machine: str) -> None:
     """A user powers the machine on directly after its shutdown. It gets a claim, and is shut down after `keepFor`."""
     del machine
-    _power_on_after_shutdown(pool)
+    _shut_down(pool)
+    _power_on_soon(pool)
     pool.until("it has a new claim", lambda: any(claim.wants_machine for claim in pool.claims()))
 
 
@@ -41,7 +54,8 @@ def owners_machine_does_not_join(pool: VirtualPool, machine: str) -> None:
     """A machine with an owner runs a system without a kubelet. Its claim fails, and it gets no power-off."""
     MachineOwner(pool, machine).set_reclaim_commands(*RECLAIM_COMMANDS)
     pool.settle()
-    pool.create_claim(machine)
+    claim = pool.create_claim(machine)
+    pool.until("failed", lambda: pool.phase(claim) == "failed")
 
 
 def owners_kubelet_stops(pool: VirtualPool, machine: str) -> None:
@@ -54,7 +68,7 @@ def owners_kubelet_stops(pool: VirtualPool, machine: str) -> None:
 
 
 def claim_resumes_owners_machine(pool: VirtualPool, machine: str) -> None:
-    """The owner's machine sleeps until its reclaim has ended. A claim resumes it and ends. The owner gets it back."""
+    """The owner's machine sleeps until its reclaim has ended. A claim resumes it and ends, and it is left on."""
     pool.settle()
     pool.send_manual_command("off")
     pool.until("the reclaim has ended", lambda: MachineOwner(pool, machine).phase == "gone")
@@ -64,15 +78,19 @@ def claim_resumes_owners_machine(pool: VirtualPool, machine: str) -> None:
     pool.delete_claim(claim)
 
 
-def _wait_until_reported(pool: VirtualPool, machine: str) -> None:
-    pool.until("reported", lambda: any(entry.type == "NeedsHuman" for entry in pool.slot(machine).status.conditions))
+def _wait_until_left_on(pool: VirtualPool, machine: str) -> None:
+    pool.until("left on", lambda: any(delay.reason == "LeftOn" for delay in pool.slot(machine).status.power_off_delays))
     pool.until("no claim holds the machine", lambda: not any(claim.holds_machine for claim in pool.claims()))
+    assert MachineOwner(pool, machine).reclaim is None
 
 
-def _power_on_after_shutdown(pool: VirtualPool) -> None:
+def _shut_down(pool: VirtualPool) -> None:
     (claim,) = pool.claims()
     pool.delete_claim(claim)
     pool.until("the shutdown Job has succeeded", lambda: sum(job.succeeded for job in pool.jobs()) == 2)
+
+
+def _power_on_soon(pool: VirtualPool) -> None:
     pool.pass_time(20)
     pool.send_manual_command("on")
 
@@ -96,25 +114,18 @@ def _scenario(run: Callable[..., None], **fields: Any) -> Scenario:
 
 # If the claim is gone before a retry, the lock is taken again with the next number. No Job uses that number.
 _SHUTDOWN_NUMBER_PATHS: Final = (r"slot .*/shutdown-sequence",)
-# The reclaim may end the claim before the claim reports its wait.
-_WAITING_PATHS: Final = (r"claim .*status\.conditions\.Waiting.*",)
 
 MANUAL_POWER_ON_SCENARIOS: Final = (
-    _scenario(owners_machine_does_not_join, machine={"dead": True}, wait_for_end=_wait_until_reported),
-    _scenario(owners_kubelet_stops, before=boot, wait_for_end=_wait_until_reported),
+    _scenario(owners_machine_does_not_join, machine={"dead": True}),
+    _scenario(owners_kubelet_stops, before=boot, group={"nodeObjects": "Keep"}, wait_for_end=wait_until_asleep),
     _scenario(
         claim_resumes_owners_machine,
         before=_owner_powers_on,
         machine={"suspends": True},
-        wait_for_end=_wait_until_left_to_owner,
-        benign=_WAITING_PATHS,
+        wait_for_end=_wait_until_left_on,
     ),
-    _scenario(
-        window_borrows_owners_machine,
-        before=_owner_powers_on,
-        wait_for_end=_wait_until_left_to_owner,
-        benign=_WAITING_PATHS,
-    ),
+    _scenario(window_borrows_owners_machine, before=_owner_powers_on, wait_for_end=_wait_until_left_on),
+    _scenario(owner_logs_out, slot={"activityCheck": ACTIVITY_CHECK}, group={"manualPowerOn": {"keepFor": "3m"}}),
     _scenario(
         owner_powers_on_after_shutdown,
         before=boot,

@@ -6,11 +6,15 @@ and its power state is unchanged.
 
 from typing import TYPE_CHECKING, Final
 
+from virtual.activity import ACTIVITY_CHECK
+
 from harness.owner import RECLAIM_COMMANDS, MachineOwner
 from harness.scenarios.lifecycle import READINESS_TAINT, Scenario, boot, boot_and_shut_down, wait_for_readiness_gate
+from harness.scenarios.requests import acting_user
 from harness.scenarios.schedules import start_in_open_window, wait_until_active_and_ready
 from harness.schedule import ScheduleClient
 from homelab_api import names
+from homelab_autoscaler.actions import modes
 from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.lifecycle.node.patches import has_powered_off_taint
 
@@ -69,8 +73,7 @@ def reclaimed_before_power_off(pool: PoolClient, machine: str) -> None:
     """The owner reclaims the machine after the shutdown Job is created but before it is unsuspended."""
     owner = MachineOwner(pool, machine)
     pool.after_write(_is_job_create, owner.request_reclaim)
-    (claim,) = pool.claims()
-    pool.delete_claim(claim)
+    modes.set_off(acting_user(pool), pool.slot(machine), None)
 
 
 def returned(pool: PoolClient, machine: str) -> None:
@@ -169,10 +172,11 @@ def _wait_until_reported_off(pool: PoolClient, machine: str) -> None:
 
 
 def _boot_once(pool: PoolClient, machine: str) -> None:
-    """Boot the machine and shut it down, which leaves a Node to annotate."""
+    """Boot the machine and shut it down, which leaves a Node to annotate. Then enable reclaims."""
     boot_and_shut_down(pool, machine)
     pool.until("no claim has the finalizer", lambda: not any(claim.committed for claim in pool.claims()))
     _wait_until_reported_off(pool, machine)
+    MachineOwner(pool, machine).set_reclaim_commands(*RECLAIM_COMMANDS)
 
 
 def _boot_and_reclaim(pool: PoolClient, machine: str) -> None:
@@ -216,12 +220,10 @@ def _wait_until_slot_removed(pool: PoolClient, machine: str) -> None:
 _KEEP_NODES: Final = {"nodeObjects": "Keep"}
 
 RECLAIM_SCENARIOS: Final = (
-    Scenario(
-        reclaimed_before_boot, before=_reclaimable(_boot_once), group=_KEEP_NODES, wait_for_end=_wait_until_reclaimed
-    ),
+    Scenario(reclaimed_before_boot, before=_boot_once, group=_KEEP_NODES, wait_for_end=_wait_until_reclaimed),
     Scenario(
         reclaimed_during_boot,
-        before=_reclaimable(_boot_once),
+        before=_boot_once,
         group=_KEEP_NODES,
         machine={"boot_seconds": 120.0},  # In real time this is four seconds, enough to send the request meanwhile.
         wait_for_end=_wait_until_reclaimed,
@@ -248,7 +250,7 @@ RECLAIM_SCENARIOS: Final = (
         before=_reclaimable(_schedule_and_reclaim),
         wait_for_end=wait_until_active_and_ready,
     ),
-    Scenario(returned_at_once, before=_reclaimable(boot), virtual_only=True),
+    Scenario(returned_at_once, before=_reclaimable(boot), slot={"activityCheck": ACTIVITY_CHECK}, virtual_only=True),
     Scenario(
         returned_during_eviction,
         before=_reclaimable(start_in_open_window),

@@ -23,19 +23,19 @@ if TYPE_CHECKING:
 def user_claims(pool: PoolClient, machine: str) -> None:
     """A user runs `on`, and the operator creates the claim."""
     pool.until("the slot reports off", lambda: pool.slot(machine).status.phase == "off")
-    modes.set_on(_user(pool), pool.slot(machine), None)
+    modes.set_on(acting_user(pool), pool.slot(machine), None)
     wait_for_ready_claim(pool)
 
 
 def user_unclaims(pool: PoolClient, machine: str) -> None:
     """A user runs `auto`, and the operator releases the claim."""
-    modes.set_auto(_user(pool), pool.slot(machine))
+    modes.set_auto(acting_user(pool), pool.slot(machine))
 
 
 def user_claim_expires(pool: VirtualPool, machine: str) -> None:
     """The machine stays on until the end of `on --for`."""
     until = pool.now().replace(microsecond=0) + timedelta(minutes=8)
-    modes.set_on(_user(pool), pool.slot(machine), until)
+    modes.set_on(acting_user(pool), pool.slot(machine), until)
     wait_for_ready_claim(pool)
     wait_until_off(pool, machine)
     assert pool.now() >= until
@@ -43,15 +43,15 @@ def user_claim_expires(pool: VirtualPool, machine: str) -> None:
 
 def script_outlasts_unclaim(pool: VirtualPool, machine: str) -> None:
     """A script boots the machine. A user claims and unclaims it, and a second script outlasts the first."""
-    first, second = (ScriptRequest(_user(pool), pool.slot(machine)) for _ in range(2))
+    first, second = (ScriptRequest(acting_user(pool), pool.slot(machine)) for _ in range(2))
     first.renew()
     pool.until("the claim", lambda: bool(pool.claims()))
-    modes.set_on(_user(pool), pool.slot(machine), None)
+    modes.set_on(acting_user(pool), pool.slot(machine), None)
     while not any(claim.phase == "ready" for claim in pool.claims()):
         first.renew()
         pool.pass_time(10)
     second.renew()
-    modes.set_auto(_user(pool), pool.slot(machine))
+    modes.set_auto(acting_user(pool), pool.slot(machine))
     pool.pass_time(10)
     first.finish()
     pool.pass_time(90)
@@ -61,7 +61,7 @@ def script_outlasts_unclaim(pool: VirtualPool, machine: str) -> None:
 
 def script_is_killed(pool: VirtualPool, machine: str) -> None:
     """A script stops renewing its request, so the machine powers off."""
-    ScriptRequest(_user(pool), pool.slot(machine)).renew()
+    ScriptRequest(acting_user(pool), pool.slot(machine)).renew()
     wait_for_ready_claim(pool)
 
 
@@ -69,7 +69,7 @@ def user_deletes_pending_claim(pool: VirtualPool, machine: str) -> None:
     """A user deletes the claim while a lock blocks its startup. That ends the user's *on*, so nothing boots."""
     pool.until("the slot reports off", lambda: pool.slot(machine).status.phase == "off")
     pool.add_foreign_lock(machine)
-    modes.set_on(_user(pool), pool.slot(machine), None)
+    modes.set_on(acting_user(pool), pool.slot(machine), None)
     pool.until("the claim waits for the lock", lambda: any(claim.condition("Locked") for claim in pool.claims()))
     pool.delete_claim(*pool.claims())
     pool.remove_foreign_lock(machine)
@@ -78,7 +78,7 @@ def user_deletes_pending_claim(pool: VirtualPool, machine: str) -> None:
 
 def user_deletes_ready_claim(pool: VirtualPool, machine: str) -> None:
     """A user deletes the claim, which ends the user's *on* and a script."""
-    ScriptRequest(_user(pool), pool.slot(machine)).renew()
+    ScriptRequest(acting_user(pool), pool.slot(machine)).renew()
     pool.delete_claim(*pool.claims())
     wait_until_off(pool, machine)
     assert not StoredRequests.read(pool.slot(machine)).has_requests
@@ -86,7 +86,7 @@ def user_deletes_ready_claim(pool: VirtualPool, machine: str) -> None:
 
 def claimed_startups_fail(pool: VirtualPool, machine: str) -> None:
     """A claimed machine fails to boot. It gets new claims until the attempts are used up and the user gives up."""
-    modes.set_on(_user(pool), pool.slot(machine), None)
+    modes.set_on(acting_user(pool), pool.slot(machine), None)
     pool.until("the third failure", lambda: any(c.status.attempt == 3 and not c.active for c in pool.claims()))
     pool.settle()
     user_unclaims(pool, machine)
@@ -94,13 +94,13 @@ def claimed_startups_fail(pool: VirtualPool, machine: str) -> None:
 
 def keep_off_and_undo(pool: VirtualPool, machine: str) -> None:
     """`off` overrules a script, which counts again after the undo."""
-    script = ScriptRequest(_user(pool), pool.slot(machine))
+    script = ScriptRequest(acting_user(pool), pool.slot(machine))
     script.renew()
-    modes.set_off(_user(pool), pool.slot(machine), None)
+    modes.set_off(acting_user(pool), pool.slot(machine), None)
     wait_until_off(pool, machine)
-    modes.set_auto(_user(pool), pool.slot(machine), end_initial_requests=False)
+    modes.set_auto(acting_user(pool), pool.slot(machine), end_initial_requests=False)
     pool.until("a new claim", lambda: any(claim.wants_machine for claim in pool.claims()))
-    modes.set_on(_user(pool), pool.slot(machine), None)
+    modes.set_on(acting_user(pool), pool.slot(machine), None)
     script.finish()
     wait_for_ready_claim(pool)
 
@@ -108,9 +108,29 @@ def keep_off_and_undo(pool: VirtualPool, machine: str) -> None:
 def forced_unclaim(pool: VirtualPool, machine: str) -> None:
     """`off --force` deletes a pod that cannot be evicted. Afterwards, the machine is only kept off."""
     pool.run_protected_pod(f"node-{machine}")
-    modes.set_off(_user(pool), pool.slot(machine), None, force=True)
+    modes.set_off(acting_user(pool), pool.slot(machine), None, force=True)
     wait_until_off(pool, machine)
     pool.until("the force has ended", lambda: StoredRequests.read(pool.slot(machine)).off.forced_at is None)
+
+
+def forced_off_while_silent(pool: VirtualPool, machine: str) -> None:
+    """A machine never finishes its boot. Its claim fails without a power-off, and `off --force` then sends one."""
+    claim = pool.create_claim(machine)
+    pool.until("failed", lambda: pool.phase(claim) == "failed")
+    pool.until("no claim has the finalizer", lambda: not any(claim.committed for claim in pool.claims()))
+    pool.settle()
+    assert pool.power(machine) == "booting"
+    modes.set_off(acting_user(pool), pool.slot(machine), None, force=True)
+    pool.until("the force has ended", lambda: StoredRequests.read(pool.slot(machine)).off.forced_at is None)
+    pool.until("the machine is off", lambda: pool.power(machine) == "off")
+
+
+def user_wakes(pool: VirtualPool, machine: str) -> None:
+    """`wake` boots the machine, which stays on for `keepFor`."""
+    modes.wake(acting_user(pool), pool.slot(machine))
+    pool.until("the Node is Ready", lambda: pool.is_node_ready(f"node-{machine}"))
+    pool.pass_time(150)
+    assert pool.power(machine) == "up"
 
 
 def power_test_of_claimed_machine(pool: VirtualPool, machine: str) -> None:
@@ -155,7 +175,7 @@ def _set_test(pool: VirtualPool, machine: str, test: PowerTest | None) -> None:
     pool.client.patch(Node, machine, pool.namespace, MergePatch({"metadata": {"annotations": annotations}}))
 
 
-def _user(pool: PoolClient) -> Actor:
+def acting_user(pool: PoolClient) -> Actor:
     return Actor(pool.client, pool.clock, "alice")
 
 
@@ -172,6 +192,8 @@ REQUEST_SCENARIOS: Final = (
     _scenario(claimed_startups_fail, slot={"startup": "fails"}, benign=ACTIVATION_PATHS),
     _claimed(keep_off_and_undo, wait_for_end=wait_until_ready),
     _claimed(forced_unclaim),
+    _scenario(forced_off_while_silent, machine={"dead": True}),
+    _scenario(user_wakes, group={"manualPowerOn": {"keepFor": "3m"}}),
     _claimed(power_test_of_claimed_machine, wait_for_end=wait_until_ready),
     _claimed(power_test_interrupted, wait_for_end=wait_until_ready),
     _claimed(

@@ -17,6 +17,7 @@ _HOUR: Final = 3600
 _UNEXPLAINED_SECONDS: Final = 1200
 """This covers every short wait, such as two activity checks or a drain, and the time to update the status."""
 _SHUTDOWN_PAUSE: Final = 1800
+_RETURN_GRACE_SECONDS: Final = 600
 _FLAPPING_LIMIT: Final = 6
 _QUICK_RETURN_SECONDS: Final = 1200
 """From a power-off command until the machine is back. This includes a slow shutdown."""
@@ -51,7 +52,8 @@ class WasteJudge:
             "Wake": self._is_kept_after_boot,
             "Dependency": self._has_dependent,
             # Delays and conditions
-            "PoweredOnManually": self._is_kept_after_boot,
+            "JustBooted": self._has_just_booted,
+            "ReturnGrace": self._was_just_returned,
             "Reclaimed": self._is_reclaimed,
             "PoweredOnByOwner": self._is_reclaimed,
             "InUse": self._has_guest,
@@ -144,6 +146,12 @@ class WasteJudge:
         computer = self._computer
         began_at = max(self._appeared_at(), self._world.noticeable_at(computer.woken_at))
         return self._world.now < began_at + max(computer.keep_for, computer.idle_timeout)
+
+    def _has_just_booted(self) -> bool:
+        return self._computer.has_check and self._world.now < self._appeared_at() + self._computer.idle_timeout
+
+    def _was_just_returned(self) -> bool:
+        return self._world.now < self._world.noticeable_at(self._computer.returned_at) + _RETURN_GRACE_SECONDS
 
     def _is_reclaimed(self) -> bool:
         return self._computer.reclaimed or self._demand.may_be_with_owner

@@ -1,12 +1,11 @@
-"""Monitors for standalone machines and for machines that depend on others."""
+"""The monitor for machines that depend on others."""
 
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
-from harness.monitors.base import Monitor, job_slot, job_type, unsuspended_job
+from harness.monitors.base import DETECTION_TIME, Monitor, comes_up_at
 from harness.monitors.ground_truth import is_forced_off
 from harness.record import PowerChange, PowerCommand
-from homelab_api import names
 from homelab_simulation.machines.machine import MANUAL_SENDER
 
 if TYPE_CHECKING:
@@ -16,23 +15,7 @@ if TYPE_CHECKING:
     from harness.monitors.base import ReplayState
     from harness.record import RecordEntry
 
-_DETECTION_TIME: Final = timedelta(seconds=20)
-"""One interval between probes, and the failed attempts that confirm a change."""
 _SILENT_DEPENDENT_TIME: Final = timedelta(minutes=7)
-
-
-class NoPowerOffWhileProbeFails(Monitor):
-    """The shutdown Job of a standalone machine is unsuspended only if the machine has just responded to a probe."""
-
-    guarantee = "S20"
-
-    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
-        job = unsuspended_job(entry)
-        if job is None or job_type(job) != names.JOB_TYPE_SHUTDOWN or not state.is_standalone(slot := job_slot(job)):
-            return
-        recent = (result for at, result in state.history.probes.get(slot, ()) if at <= entry.at < at + _DETECTION_TIME)
-        if not any(result.is_up for result in recent):
-            yield f"Job {entry.name} was unsuspended although {slot} does not respond to its probe"
 
 
 class HostOutlastsDependents(Monitor):
@@ -54,7 +37,7 @@ class HostOutlastsDependents(Monitor):
             self._up.add(entry.machine)
         elif isinstance(entry, PowerChange) and entry.machine in self._up:
             self._up.remove(entry.machine)
-            self._noticed_at[entry.machine] = entry.at + _DETECTION_TIME
+            self._noticed_at[entry.machine] = entry.at + DETECTION_TIME
         if not isinstance(entry, PowerCommand):
             return
         if (entry.command, entry.result) == ("on", "accepted"):
@@ -64,7 +47,7 @@ class HostOutlastsDependents(Monitor):
         if entry.command == "on":
             for host in state.slot_spec(entry.machine).get("dependsOn", ()):
                 is_known_down = host not in self._up and entry.at >= self._noticed_at.get(host, entry.at)
-                if is_known_down and not _comes_up_at(host, entry.at, state):
+                if is_known_down and not comes_up_at(host, entry.at, state):
                     yield f"{entry.sender} powered {entry.machine} on although its host {host} is not up"
             return
         for dependent, by_job in self._started_by_job.items():
@@ -72,13 +55,7 @@ class HostOutlastsDependents(Monitor):
                 entry.at if is_forced_off(entry.machine, entry.at, state) else entry.at - _SILENT_DEPENDENT_TIME
             )
             is_guest = "proxmox" in state.slot_spec(dependent).get("power", {})
-            is_unplugged = all(state.is_hidden(dependent, at) for at in (hidden_since, entry.at))
+            is_unplugged = all(state.is_hidden(dependent, at, at) for at in (hidden_since, entry.at))
             is_running = by_job and state.is_on(dependent) and (is_guest or not is_unplugged)
             if is_running and entry.machine in state.slot_spec(dependent).get("dependsOn", ()):
                 yield f"{entry.sender} powered {entry.machine} off although {dependent} is on and depends on it"
-
-
-def _comes_up_at(machine: str, at: datetime, state: ReplayState) -> bool:
-    """The history lists a command before a change of power that has the same virtual time."""
-    changes = (entry for entry in state.history.entries if isinstance(entry, PowerChange))
-    return any((change.machine, change.power, change.at) == (machine, "up", at) for change in changes)
