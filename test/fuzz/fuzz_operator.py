@@ -54,7 +54,6 @@ from homelab_autoscaler.slot.job_identity import identify_job
 from homelab_autoscaler.slot.lock import read_lock
 from homelab_autoscaler.slot.paused_timers import PausedTimers
 from homelab_autoscaler.slot.pod_policy import PodPolicy
-from homelab_autoscaler.slot.boot.record import PowerOffCommand
 from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_autoscaler.slot.probe_record import ProbeRecord
 from homelab_autoscaler.slot.reclaim_request import read_reclaim_request
@@ -139,7 +138,7 @@ def annotations(data):
     assert_short(repr(pause and pause.deadline), repr(Boot.read(slot)))
     assert_short(shutdowns.job_name, shutdowns.claim_uid, Boot.read(slot).command.error)
     assert ShutdownProgress.parse(shutdowns.serialize()) is not None
-    for record_type in (Boot, PowerOffCommand, PowerTest, ProbeRecord):
+    for record_type in (Boot, PowerTest, ProbeRecord):
         assert_short(repr(record_type.read(slot)))
     for record_type in record_types().values():
         if (record := record_type.read(slot)) is not None:

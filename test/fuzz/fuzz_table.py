@@ -59,12 +59,13 @@ CLUSTER_API_SCHEDULE = {
 RECORDS = [
     {"recentShutdownTimes": [TIME], "jobName": "m-shutdown-1", "lastError": "e", "attempts": 1, "drainTimeout": "5m"},
     {
-        "state": "OnByUser",
+        "state": "Stopping",
+        "id": "b",
         "since": TIME,
-        "previousBootId": "b",
-        "immediateRestarts": 1,
-        "offSince": TIME,
-        "wasOn": True,
+        "origin": "Outside",
+        "restarts": 1,
+        "command": {"outcome": "Unknown", "at": TIME, "error": "e", "failedJobs": 1},
+        "startup": {"at": TIME, "until": TIME, "claimUid": "u"},
     },
     {"claimUid": "u", "pendingSince": TIME, "completedAt": TIME, "call": "Manual", "expiresAt": TIME},
     {"until": TIME, "remainingStartupTime": "5m", "nodeWait": {"since": TIME}, "reason": "PinnedVolume", "detail": "d"},

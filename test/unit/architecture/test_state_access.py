@@ -94,9 +94,8 @@ SINGLE_READER_STATUS_FIELDS = {
 
 READABLE_CONDITIONS = {
     "USABLE": "the reason for the display status repeats its message",
-    **dict.fromkeys(
-        ("AGENT_NOT_READY", "SHUTDOWN_PENDING"), "the Ready condition, which decides nothing, leaves it out"
-    ),
+    "EXHAUSTED": "the display status leaves it out for a machine that is off",
+    "AGENT_NOT_READY": "the Ready condition, which decides nothing, leaves it out",
     **dict.fromkeys(
         (
             "FROZEN",
@@ -280,6 +279,14 @@ def claim_transitions(tree):
                 yield phase
 
 
+def unsuspend_uses(tree):
+    """Yield each use of the Job client's `unsuspend`, and each path of a JSON patch that could replace it."""
+    for node in all_nodes(tree):
+        match node:
+            case ast.Attribute(attr="unsuspend" as name) | ast.Constant(value="/spec/suspend" as name):
+                yield name
+
+
 def system_clock_reads(tree):
     """Yield each use of the system clock through `datetime` or `time`."""
     for node in all_nodes(tree):
@@ -329,6 +336,18 @@ def test_only_one_module_accesses_the_slot_history(find):
 def test_each_write_is_made_by_exactly_one_module(find, scan, writes):
     found = find(scan)
     assert {write: found[write] for write in writes if len(found[write]) != 1} == {}
+
+
+def test_startup_shutdown_and_wake_jobs_are_unsuspended_in_only_one_module(find):
+    found = {
+        use: {path.rpartition("homelab_autoscaler/")[2] for path in paths}
+        for use, paths in find(unsuspend_uses).items()
+    }
+    assert found == {
+        "/spec/suspend": {"lifecycle/jobs/client.py"},
+        # The second module unsuspends only the Job that takes a reclaimed machine out of the cluster.
+        "unsuspend": {"lifecycle/operation/unsuspend.py", "reclaim/leave_job.py"},
+    }
 
 
 def test_decision_code_does_not_read_the_system_clock(find):

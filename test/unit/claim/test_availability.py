@@ -1,7 +1,7 @@
 """Reasons why a slot cannot be claimed."""
 
 from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKind, find_obstacles
-from homelab_autoscaler.slot.boot import Boot
+from homelab_autoscaler.slot.boot.record import Boot, State
 from homelab_autoscaler.slot.power_test import PowerTest
 
 
@@ -12,11 +12,11 @@ def test_each_obstacle_to_a_new_claim_is_reported_with_its_cause(make, settings)
 
     unreachable = make.node("Unknown", "NodeStatusUnknown")
     gone = make.claim(phase="failed", reason="MachineGone", committed=True)
-    powered_on = make.slot(metadata={"annotations": Boot(claim_uid=gone.uid).to_annotation()})
+    silent = make.slot(metadata={"annotations": Boot(State.SILENT).to_annotation()})
     never_updated = make.node("Unknown", "NodeStatusNeverUpdated")
-    assert causes(powered_on, claims=[gone], jobs=[make.job("startup", "Complete")], node=unreachable) == []
-    assert causes(powered_on, claims=[gone], node=never_updated) == [ObstacleKind.SHUTDOWN_PENDING]
-    assert causes(powered_on) == [ObstacleKind.SHUTDOWN_PENDING]
+    assert causes(silent, claims=[gone], jobs=[make.job("startup", "Complete")], node=unreachable) == []
+    assert causes(silent, claims=[gone], node=never_updated) == []
+    assert causes(silent) == []
     assert causes(make.slot(metadata={"annotations": PowerTest(make.at(0)).to_annotation()})) == [
         ObstacleKind.POWER_CYCLE_TEST
     ]

@@ -21,6 +21,7 @@ from harness.builders import Builders
 from homelab_api.core import Secret
 from homelab_autoscaler.formats.from_1.activity_check import convert_answer
 from homelab_autoscaler.formats.from_1.mqtt_topics import with_old_entities
+from homelab_autoscaler.formats.version import FORMAT
 from homelab_autoscaler.home_assistant.devices import Control, DeviceReader
 from homelab_autoscaler.home_assistant.discovery import Topics, device_messages
 from homelab_autoscaler.install.permissions import CERTIFICATE_SECRETS, WEB_UI_SERVICE
@@ -93,13 +94,17 @@ def test_answer_is_a_guest_unless_the_script_rules_that_out(line, known, convert
 @each_version
 def test_request_and_result_of_a_running_job_are_read_whole(version):
     stored = released.stored(version)
-    assert PowerRequest.from_json(stored["powerRequest"]).to_json() == stored["powerRequest"]
-    expected = json.loads(released.stored("0.5.0")["powerResult"]) | {"format": 3}
+    # Without this key, a check that cannot connect stops the shutdown, which is the safe result.
+    request = stored["powerRequest"].replace('"allowsUnreachable": true, ', "")
+    assert PowerRequest.from_json(stored["powerRequest"]).to_json() == request
+    expected = json.loads(released.stored("0.5.0")["powerResult"]) | {"format": FORMAT}
     assert json.loads(PowerResult.parse(stored["powerResult"]).serialize()) == expected
     assert stored["exitCodes"].items() <= ExitCode.__members__.items()
 
 
-@pytest.mark.parametrize("text", ['{"powerState":"off","activity":"Idle","format":4}', "[]", "[" * 4000])
+@pytest.mark.parametrize(
+    "text", [json.dumps({"powerState": "off", "activity": "Idle", "format": FORMAT + 1}), "[]", "[" * 4000]
+)
 def test_result_of_an_unknown_format_confirms_nothing(text):
     result = PowerResult.parse(text)
     assert (result.power_state, result.activity, result.probe_incomplete) == (None, None, True)

@@ -1,8 +1,10 @@
 """Power status messages. A machine is called off only after a confirmed shutdown."""
 
 import re
+from functools import reduce
 
 import pytest
+from harness.builders import NOW
 
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.cli.output.status_table import ON, powered_on_machines
@@ -12,13 +14,19 @@ from homelab_autoscaler.lifecycle.status.display_status import describe_status
 from homelab_autoscaler.lifecycle.status.observed_power import KnownPower
 from homelab_autoscaler.phase.decision_table import RULES
 from homelab_autoscaler.phase.observation import Heartbeat
-from homelab_autoscaler.slot.boot import Boot
-from homelab_autoscaler.slot.boot.record import Outcome, PowerOffCommand
+from homelab_autoscaler.slot.boot import Boot, events
+from homelab_autoscaler.slot.boot.record import DevicePower, Outcome, Startup
+from homelab_autoscaler.slot.boot.transitions import next_record
 from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 COMPLETED_CLAIM = {"name": "c", "uid": "u", "phase": "completed", "reason": "NodeDeleted"}
-MACHINE_GONE_CLAIM = {"name": "c", "uid": "u", "phase": "failed", "reason": "MachineGone"}
-POWER_UNKNOWN_CONDITIONS = [{"type": "PowerUnknown", "status": "True"}]
+BOOTS = events.Boots(NOW, "")
+GOES_SILENT = events.GoesSilent(NOW, since=NOW)
+SHUT_DOWN = (BOOTS, events.ShutdownEnds(NOW, Outcome.SENT), GOES_SILENT)
+SHUTDOWN_FAILED = (BOOTS, events.ShutdownEnds(NOW, Outcome.UNKNOWN), GOES_SILENT)
+VANISHED = (BOOTS, GOES_SILENT)
+STARTED_AGAIN = (*SHUT_DOWN, events.StartupSent(NOW, Startup(NOW, NOW)))
+REPORTED_ON = (*SHUT_DOWN, events.DeviceReports(NOW, DevicePower.ON))
 
 
 def make_snapshot(
@@ -28,15 +36,15 @@ def make_snapshot(
     *,
     claim=None,
     last_claim=None,
-    power_unknown=False,
+    history=(),
 ):
     """Return a snapshot whose Node has the given Ready status. None means no Node, "" means no Ready condition."""
     node = None if ready is None else make.node(ready)
     if ready == "":
         node.status.conditions.clear()
     claims = [make.claim(phase=claim, committed=True)] if claim else []
-    status = {"lastClaim": last_claim, "conditions": POWER_UNKNOWN_CONDITIONS if power_unknown else []}
-    slot = Node.from_json({**make.slot().to_json(), "status": status})
+    boot = reduce(next_record, history, Boot())
+    slot = make.slot(metadata={"annotations": boot.to_annotation()}, status={"lastClaim": last_claim})
     return make.snapshot(*claims, node=node, heartbeat=heartbeat, slot=slot)
 
 
@@ -44,56 +52,44 @@ def make_snapshot(
     ("power", "scenario"),
     [
         (KnownPower.ON, {"ready": "True"}),
-        (KnownPower.ON, {"ready": "True", "last_claim": COMPLETED_CLAIM}),
+        (KnownPower.ON, {"ready": "True", "history": SHUT_DOWN}),
         (KnownPower.NOT_READY, {"ready": "False"}),
-        (KnownPower.NOT_READY, {"ready": "False", "heartbeat": Heartbeat.ALIVE, "last_claim": COMPLETED_CLAIM}),
+        (KnownPower.NOT_READY, {"ready": "False", "heartbeat": Heartbeat.ALIVE, "history": SHUT_DOWN}),
         (KnownPower.NOT_READY, {"ready": "False", "heartbeat": Heartbeat.NOT_FOUND}),
-        (KnownPower.NOT_READY, {"ready": "Unknown", "heartbeat": Heartbeat.ALIVE, "last_claim": COMPLETED_CLAIM}),
+        (KnownPower.NOT_READY, {"ready": "Unknown", "heartbeat": Heartbeat.ALIVE, "history": SHUT_DOWN}),
         (KnownPower.NOT_READY, {"ready": "", "heartbeat": Heartbeat.ALIVE}),
         (KnownPower.NO_HEARTBEAT, {"ready": "False", "heartbeat": Heartbeat.STOPPED}),
         (KnownPower.NO_HEARTBEAT, {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED}),
+        (KnownPower.NO_HEARTBEAT, {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED, "history": VANISHED}),
+        (KnownPower.NO_HEARTBEAT, {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED, "history": SHUTDOWN_FAILED}),
+        (KnownPower.NO_HEARTBEAT, {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED, "history": REPORTED_ON}),
+        (KnownPower.NO_HEARTBEAT, {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED, "history": STARTED_AGAIN}),
         (
             KnownPower.NO_HEARTBEAT,
-            {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED, "last_claim": MACHINE_GONE_CLAIM},
-        ),
-        (
-            KnownPower.NO_HEARTBEAT,
-            {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED, "last_claim": COMPLETED_CLAIM, "power_unknown": True},
-        ),
-        (
-            KnownPower.NO_HEARTBEAT,
-            {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED, "claim": "ready", "last_claim": COMPLETED_CLAIM},
+            {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED, "claim": "ready", "history": (*SHUT_DOWN, *VANISHED)},
         ),
         (KnownPower.NO_HEARTBEAT, {"ready": "", "heartbeat": Heartbeat.STOPPED}),
-        (KnownPower.OFF, {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED, "last_claim": COMPLETED_CLAIM}),
-        (KnownPower.OFF, {"last_claim": COMPLETED_CLAIM, "heartbeat": Heartbeat.NOT_FOUND}),
+        (KnownPower.OFF, {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED, "history": SHUT_DOWN}),
+        (KnownPower.OFF, {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED, "claim": "failed", "history": SHUT_DOWN}),
+        (KnownPower.OFF, {"ready": "False", "heartbeat": Heartbeat.STOPPED, "history": SHUT_DOWN}),
+        (KnownPower.OFF, {"heartbeat": Heartbeat.NOT_FOUND, "history": SHUT_DOWN}),
         (KnownPower.NO_NODE, {"heartbeat": Heartbeat.NOT_FOUND}),
-        (KnownPower.NO_NODE, {"heartbeat": Heartbeat.NOT_FOUND, "claim": "booting", "last_claim": COMPLETED_CLAIM}),
-        (KnownPower.NO_NODE, {"heartbeat": Heartbeat.NOT_FOUND, "last_claim": MACHINE_GONE_CLAIM}),
+        (KnownPower.NO_NODE, {"heartbeat": Heartbeat.NOT_FOUND, "claim": "booting", "history": STARTED_AGAIN}),
+        (KnownPower.NO_NODE, {"heartbeat": Heartbeat.NOT_FOUND, "history": VANISHED}),
+        (KnownPower.NO_NODE, {"heartbeat": Heartbeat.NOT_FOUND, "last_claim": COMPLETED_CLAIM}),
+        (KnownPower.NO_NODE, {"claim": "failed", "history": STARTED_AGAIN}),
         (KnownPower.UNKNOWN, {"ready": ""}),
-        (KnownPower.OFF, {"ready": "False", "heartbeat": Heartbeat.STOPPED, "last_claim": COMPLETED_CLAIM}),
-        (KnownPower.NO_NODE, {"last_claim": {**COMPLETED_CLAIM, "reason": "Abandoned"}}),
-        (KnownPower.NO_NODE, {"claim": "failed", "last_claim": COMPLETED_CLAIM}),
     ],
 )
-def test_power_status_follows_node_heartbeat_and_last_claim(make, power, scenario):
+def test_power_status_follows_node_heartbeat_and_boot_record(make, power, scenario):
     assert observed_power.power_from_snapshot(make_snapshot(make, **scenario)) is power
-
-
-@pytest.mark.parametrize(("started_again", "power"), [(False, KnownPower.OFF), (True, KnownPower.NO_HEARTBEAT)])
-def test_shutdown_before_last_startup_does_not_prove_power_off(make, started_again, power):
-    claim = make.claim(phase="failed", committed=True)
-    boot, command = Boot(claim_uid=claim.uid if started_again else ""), PowerOffCommand(Outcome.SENT, make.now)
-    slot = make.slot(metadata={"annotations": boot.to_annotation() | command.to_annotation()})
-    found = make.snapshot(claim, node=make.node("Unknown"), heartbeat=Heartbeat.STOPPED, slot=slot)
-    assert observed_power.power_from_snapshot(found) is power
 
 
 @pytest.mark.parametrize("ready", ["True", "False"])
 @pytest.mark.parametrize("claim", [None, "booting", "ready", "failed"])
 @pytest.mark.parametrize("heartbeat", [Heartbeat.UNKNOWN, Heartbeat.ALIVE, Heartbeat.NOT_FOUND])
 def test_machine_with_running_kubelet_is_never_described_as_off(make, settings, ready, claim, heartbeat):
-    found = make_snapshot(make, ready, heartbeat, claim=claim, last_claim=COMPLETED_CLAIM)
+    found = make_snapshot(make, ready, heartbeat, claim=claim, last_claim=COMPLETED_CLAIM, history=SHUT_DOWN)
     messages = [f"{entry.reason} {entry.message}" for entry in conditions.node_conditions(found)]
     messages.append(observed_power.describe_power(found))
     for text in messages:
@@ -181,11 +177,4 @@ def test_kubelet_reason_and_message_are_truncated(make):
             ]
         )
         == 128
-    )
-
-
-@pytest.mark.parametrize(("condition_type", "status"), [("PowerUnknown", "False"), ("Usable", "True")])
-def test_other_conditions_do_not_put_a_completed_shutdown_in_doubt(make, condition_type, status):
-    assert observed_power.is_known_off(
-        make.slot(status={"lastClaim": COMPLETED_CLAIM, "conditions": [{"type": condition_type, "status": status}]})
     )

@@ -9,7 +9,6 @@ from harness.builders import NOW, timestamp_at
 
 from homelab_api import names
 from homelab_api.conditions import new_condition
-from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import NodeReclaimStatus, PowerState
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
@@ -31,15 +30,17 @@ from homelab_autoscaler.phase import (
 )
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.settings import Settings
-from homelab_autoscaler.slot.boot import Boot
-from homelab_autoscaler.slot.boot.record import Failure, Outcome, PowerOffCommand
+from homelab_autoscaler.slot.boot import Boot, events
+from homelab_autoscaler.slot.boot.record import Outcome, PowerOffCommand, Startup, State
+from homelab_autoscaler.slot.boot.transitions import next_record
+from homelab_autoscaler.slot.requests import Off, StoredRequests
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 CLAIM_UID = "uid-worker-01-7f4b9c00"
-SENT = PowerOffCommand(Outcome.SENT, NOW)
-FAILED = PowerOffCommand(Outcome.UNKNOWN, NOW, error="no route")
-REFUSED = PowerOffCommand(refused_at=NOW)
-UNREACHABLE = PowerOffCommand(refused_at=NOW, failure=Failure.UNREACHABLE)
+SENT = PowerOffCommand(Outcome.SENT, at=NOW)
+FAILED = PowerOffCommand(Outcome.UNKNOWN, at=NOW, error="no route")
+RUNNING = Boot(State.UP, since=NOW - timedelta(hours=1))
+STARTING = Boot(State.STARTING, startup=Startup(NOW, NOW + timedelta(minutes=10), CLAIM_UID))
 
 
 def slot_with(make, progress=None, *records, grace_until=None, **fields):
@@ -53,9 +54,9 @@ def slot_with(make, progress=None, *records, grace_until=None, **fields):
 
 
 def slot_after(make, command, claim_uid=CLAIM_UID):
-    """Return a slot whose shutdown Job has ended at time 0. Only a success ends the pending shutdown."""
-    boot = Boot(since=make.at(-3600), claim_uid="" if command.succeeded else claim_uid)
-    return slot_with(make, {"claimUid": claim_uid, "endedAt": timestamp_at(0)}, boot, command)
+    """Return a slot whose shutdown Job has ended at time 0, while the machine still responded."""
+    boot = replace(RUNNING, state=State.STOPPING, command=command)
+    return slot_with(make, {"claimUid": claim_uid, "endedAt": timestamp_at(0)}, boot)
 
 
 def rejection_reason(snapshot, operation, claim_uid, job):
@@ -66,8 +67,9 @@ def rejection_reason(snapshot, operation, claim_uid, job):
 
 def test_shutdown_is_not_due_while_startup_job_runs(make):
     claim = make.claim(phase="booting", committed=True, deleting=True, jobName="startup")
-    assert next_event(make.snapshot(claim).decision_input()) is Operation.SHUTDOWN_NODE
-    assert next_event(make.snapshot(claim, jobs=[make.job("startup")]).decision_input()) is None
+    snapshot = make.snapshot(claim, node=make.node(), slot=slot_with(make, None, RUNNING))
+    assert next_event(snapshot.decision_input()) is Operation.SHUTDOWN_NODE
+    assert next_event(replace(snapshot, jobs=(make.job("startup"),)).decision_input()) is None
 
 
 def test_suspended_startup_job_is_still_required_by_its_booting_claim(make):
@@ -92,7 +94,16 @@ def test_suspended_startup_job_is_still_required_by_its_booting_claim(make):
             ),
             "no longer needed",
         ),
-        (lambda make, claim, job: make.snapshot(claim, jobs=[job], node=make.node()), "no longer needed"),
+        (
+            lambda make, claim, job: make.snapshot(
+                claim, jobs=[job], node=make.node(), slot=slot_with(make, None, RUNNING)
+            ),
+            "no longer needed",
+        ),
+        (
+            lambda make, claim, job: make.snapshot(claim, jobs=[job], node=make.node()),
+            "not read the machine's new boot",
+        ),
         (
             lambda make, claim, job: make.snapshot(claim, jobs=[job, make.job("shutdown", name="other")]),
             "no longer needed",
@@ -117,13 +128,15 @@ def test_uncached_check_rejects_second_power_on_for_same_claim(make):
 
 def test_uncached_check_rejects_shutdown_when_claim_is_pending(make):
     job = make.job("shutdown", owner="uid-slot", suspended=True)
-    snapshot = make.snapshot(make.claim(phase="pending"), node=make.node(), jobs=[job])
-    assert rejection_reason(snapshot, Operation.SHUTDOWN_NODE, "", job)
+    snapshot = make.snapshot(
+        make.claim(phase="pending"), node=make.node(), jobs=[job], slot=slot_with(make, None, RUNNING)
+    )
+    assert "claim has changed" in rejection_reason(snapshot, Operation.SHUTDOWN_NODE, "", job)
 
 
 def test_uncached_check_rejects_shutdown_in_return_grace_period(make):
     job = make.job("shutdown", owner="uid-slot", suspended=True)
-    slot = make.slot(metadata={"annotations": {names.ANNOTATION_RETURN_UNTIL: make.at(600).isoformat()}})
+    slot = slot_with(make, None, RUNNING, grace_until=600)
     early = make.snapshot(node=make.node(), jobs=[job], slot=slot, at=599)
     assert "returned the machine" in rejection_reason(early, Operation.SHUTDOWN_NODE, "", job)
     assert (
@@ -159,8 +172,14 @@ def test_shutdown_is_not_repeated_at_once_when_power_off_is_unconfirmed(make, co
     for node, heartbeat in ((make.node("False"), Heartbeat.ALIVE), (None, Heartbeat.NOT_FOUND)):
         snapshot = make.snapshot(claim, node=node, slot=slot_after(make, command), heartbeat=heartbeat, at=1)
         assert next_event(snapshot.decision_input()) is None
-    failed = make.snapshot(claim, slot=slot_after(make, FAILED), heartbeat=Heartbeat.NOT_FOUND, at=120)
-    assert next_event(failed.decision_input()) is Operation.SHUTDOWN_NODE
+
+
+@pytest.mark.parametrize(("ready", "operation"), [("False", Operation.SHUTDOWN_NODE), (None, None)])
+def test_failed_shutdown_is_repeated_only_if_the_machine_responds(make, ready, operation):
+    claim = make.claim(phase="ready", committed=True, deleting=True)
+    node, heartbeat = (make.node(ready), Heartbeat.ALIVE) if ready else (None, Heartbeat.NOT_FOUND)
+    snapshot = make.snapshot(claim, node=node, slot=slot_after(make, FAILED), heartbeat=heartbeat, at=120)
+    assert next_event(snapshot.decision_input()) is operation
 
 
 def test_new_claim_starts_powered_off_machine_without_waiting(make):
@@ -170,12 +189,15 @@ def test_new_claim_starts_powered_off_machine_without_waiting(make):
     )
 
 
-def test_deleted_booting_claim_triggers_shutdown_even_without_node(make):
+def test_deleted_booting_claim_waits_for_the_boot_and_gets_no_shutdown_without_one(make):
     claim = make.claim(phase="booting", committed=True, deleting=True, jobName="startup")
-    snapshot = make.snapshot(claim, heartbeat=Heartbeat.NOT_FOUND)
+    snapshot = make.snapshot(claim, slot=slot_with(make, None, STARTING), heartbeat=Heartbeat.NOT_FOUND)
     assert snapshot.power is PowerState.OFF
-    assert next_event(snapshot.decision_input()) is Operation.SHUTDOWN_NODE
+    assert "only after its boot" in rejection_reason(snapshot, Operation.SHUTDOWN_NODE, claim.uid, None)
     assert not can_finalize_claim(snapshot.decision_input())
+    overdue = replace(snapshot, now=STARTING.startup.until).decision_input()
+    assert next_event(overdue) is None
+    assert can_finalize_claim(overdue)
 
 
 def test_machine_without_node_is_confirmed_off_after_shutdown_job(make):
@@ -184,11 +206,14 @@ def test_machine_without_node_is_confirmed_off_after_shutdown_job(make):
     assert can_finalize_claim(snapshot.decision_input())
 
 
-def test_deleted_node_object_does_not_prove_power_off(make):
+@pytest.mark.parametrize(("forced_at", "operation"), [(None, None), (NOW, Operation.SHUTDOWN_NODE)])
+def test_deleted_claim_of_a_silent_machine_leads_to_a_shutdown_only_with_force(make, forced_at, operation):
     claim = make.claim(phase="ready", committed=True, deleting=True, jobName="startup")
-    snapshot = make.snapshot(claim, heartbeat=Heartbeat.NOT_FOUND)
-    assert next_event(snapshot.decision_input()) is Operation.SHUTDOWN_NODE
-    assert not can_finalize_claim(snapshot.decision_input())
+    silent = next_record(RUNNING, events.GoesSilent(make.at(-300), since=make.at(-300)))
+    slot = slot_with(make, None, silent, StoredRequests(off=Off(set_at=NOW, forced_at=forced_at)))
+    inputs = make.snapshot(claim, slot=slot, heartbeat=Heartbeat.NOT_FOUND).decision_input()
+    assert next_event(inputs) is operation
+    assert can_finalize_claim(inputs) is (operation is None)
 
 
 def test_power_off_is_confirmed_only_after_heartbeat_stops(make):
@@ -277,64 +302,6 @@ def test_startup_waits_while_node_is_not_ready_just_after_shutdown(make):
     )
 
 
-def node_since(status, changed, created=-3600):
-    """Return a Node whose Ready condition has had `status` since `changed`. None omits the value."""
-    ready = {"type": "Ready", "status": status, "lastTransitionTime": changed and timestamp_at(changed)}
-    metadata = {"name": "node-worker-01", "creationTimestamp": timestamp_at(created)}
-    return CoreNode.from_json({"metadata": metadata, "status": {"conditions": [ready] if status else []}})
-
-
-@pytest.mark.parametrize(
-    ("command", "claim_uid", "pending"),
-    [(FAILED, CLAIM_UID, False), (UNREACHABLE, CLAIM_UID, False), (REFUSED, CLAIM_UID, True), (FAILED, "other", True)],
-)
-def test_deleted_claim_of_an_unreachable_machine_needs_one_finished_shutdown(make, command, claim_uid, pending):
-    claim, slot = make.claim(phase="ready", committed=True, deleting=True), slot_after(make, command, claim_uid)
-    snapshot = make.snapshot(claim, node=make.node("Unknown"), heartbeat=Heartbeat.STOPPED, slot=slot)
-    assert snapshot.has_pending_shutdown is pending
-
-
-@pytest.mark.parametrize(
-    ("progress", "startup_at", "node", "heartbeat", "expected"),
-    [
-        ({}, -30, None, Heartbeat.NOT_FOUND, True),
-        ({"inProgress": True, "endedAt": None}, -30, None, Heartbeat.NOT_FOUND, False),
-        ({"claimUid": "other"}, -30, None, Heartbeat.NOT_FOUND, False),
-        ({}, None, None, Heartbeat.NOT_FOUND, False),
-        ({}, -30, node_since("Unknown", -31), Heartbeat.STOPPED, True),
-        ({}, -30, node_since("Unknown", -31), Heartbeat.UNKNOWN, False),
-        ({}, -30, node_since("True", -31), Heartbeat.STOPPED, False),
-    ],
-)
-def test_unanswered_shutdown_is_final_only_if_no_boot_has_followed_the_startup(
-    make, progress, startup_at, node, heartbeat, expected
-):
-    claim, boot = make.claim(phase="failed", committed=True), Boot(startup_at=startup_at and make.at(startup_at))
-    progress = {"claimUid": CLAIM_UID, "endedAt": timestamp_at(0), **progress}
-    for command, is_final in ((UNREACHABLE, expected), (REFUSED, False)):
-        snapshot = make.snapshot(claim, node=node, heartbeat=heartbeat, slot=slot_with(make, progress, boot, command))
-        assert snapshot.never_booted_and_unreachable(claim) is is_final
-
-
-@pytest.mark.parametrize(
-    ("command", "started_for", "node_ready", "proven"),
-    [
-        (None, "", "Unknown", False),
-        (SENT, "", "Unknown", True),
-        (PowerOffCommand(Outcome.ALREADY_OFF, NOW), "", "Unknown", True),
-        (FAILED, "", "Unknown", False),
-        (SENT, CLAIM_UID, "Unknown", False),
-        (SENT, "", "True", False),
-    ],
-)
-def test_only_a_successful_shutdown_after_the_last_boot_proves_power_off(
-    make, command, started_for, node_ready, proven
-):
-    """A shutdown is no proof if a startup has followed, or if the Node is running with another boot ID."""
-    slot = slot_with(make, None, Boot(id="earlier", since=make.at(-3600), claim_uid=started_for), command)
-    assert make.snapshot(node=make.node(node_ready), slot=slot).shutdown_succeeded_since_boot is proven
-
-
 @pytest.mark.parametrize(
     ("progress", "claim_job_name", "job", "missing"),
     [
@@ -356,11 +323,9 @@ def test_shutdown_job_is_missing_only_if_it_was_created_and_has_not_ended(make, 
     assert snapshot.decision_input().shutdown_in_flight == bool(missing)
 
 
-def test_slot_is_unused_until_it_has_a_claim_an_activation_or_a_pending_shutdown(make):
-    pending = slot_with(make, None, Boot(claim_uid=CLAIM_UID))
+def test_slot_is_unused_until_it_has_a_claim_or_an_activation(make):
     assert make.snapshot().never_used
     assert not make.snapshot(make.claim()).never_used
-    assert not make.snapshot(slot=pending).never_used
     assert not make.snapshot(slot=make.slot(status={"activationsTotal": 1})).never_used
 
 
@@ -421,7 +386,8 @@ def test_failed_shutdown_without_claim_is_reported_unless_a_claim_is_newer(make,
     record = ShutdownProgress().started(make.at(-70), timedelta(hours=1), "worker-01-shutdown-1", "")
     record = record.ended(make.at(-60), Outcome.UNKNOWN)
     claim = make.claim(phase="failed", created=created, reason="StartupJobFailed", message="no image")
-    snapshot = make.snapshot(claim, slot=slot_with(make, None, record, replace(FAILED, at=make.at(-60))))
+    boot = replace(RUNNING, state=State.STOPPING, command=replace(FAILED, at=make.at(-60)))
+    snapshot = make.snapshot(claim, slot=slot_with(make, None, record, boot))
     assert [condition.reason for condition in last_job_failure(snapshot)] == [expected]
 
 

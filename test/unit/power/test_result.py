@@ -18,7 +18,7 @@ COMPLETE = PowerResult(message="plug: done", power_state="off", unchanged=True, 
 
 
 def test_result_has_plain_keys_and_omits_defaults():
-    assert COMPLETE == '{"message":"plug: done","powerState":"off","unchanged":true,"verifiedMeters":["a"],"format":3}'
+    assert COMPLETE == '{"message":"plug: done","powerState":"off","unchanged":true,"verifiedMeters":["a"],"format":4}'
 
 
 @pytest.mark.parametrize("character", ["x", '"', "\\", "\N{ELECTRIC PLUG}", "\x1b", "\ud800"], ids=ascii)
@@ -60,7 +60,7 @@ def test_plain_text_is_shown_and_confirms_nothing(text):
 
 @pytest.mark.parametrize("value", [float("nan"), float("inf"), -1.0, 1e11, 1e300])
 def test_implausible_meter_value_is_omitted(value):
-    assert PowerResult(watts=value, watt_hours=7).serialize() == '{"wattHours":7.0,"format":3}'
+    assert PowerResult(watts=value, watt_hours=7).serialize() == '{"wattHours":7.0,"format":4}'
 
 
 @pytest.mark.parametrize(("code", "label"), [(ExitCode.DONE, "on: "), (ExitCode.REJECTED, "rejected: "), (137, "")])

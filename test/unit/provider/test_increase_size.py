@@ -18,8 +18,7 @@ from homelab_autoscaler.runtime.errors import (
     TransportError,
     UnavailableError,
 )
-from homelab_autoscaler.slot.boot import Boot
-from homelab_autoscaler.slot.boot.record import Outcome, PowerOffCommand
+from homelab_autoscaler.slot.boot.record import Boot, State
 from homelab_autoscaler.slot.requests import Off, StoredRequests
 
 
@@ -161,11 +160,6 @@ def make_job_running(env, slot):
     env.job(slot, "shutdown")
 
 
-def make_shutdown_pending(env, slot):
-    claim = env.claim(slot, phase="failed", reason="StartupJobTimeout")
-    env.store.change(slot, {"metadata": {"annotations": Boot(claim_uid=claim.uid).to_annotation()}})
-
-
 def make_exhausted(env, slot):
     last = {"name": "x", "uid": "x", "phase": "failed", "attempt": 3, "lastFailureAt": "2026-03-04T11:59:00Z"}
     env.store.change(slot, {"status": {"lastClaim": last}})
@@ -197,7 +191,6 @@ def make_device_taken(env, slot):
         (make_on, "still on"),
         (make_unready_but_alive, "still sending heartbeats"),
         (make_job_running, "one of its Jobs is still running"),
-        (make_shutdown_pending, "last shutdown is not confirmed"),
         (make_exhausted, "boots failed in a row"),
         (make_slot_deleting, "being deleted"),
         (make_duplicate_node_name, "has the same node name as slot twin"),
@@ -233,11 +226,12 @@ def test_slot_without_attempts_left_is_free_again_after_the_cooldown(env, clock,
     env.scaler.increase("lab", 1)
 
 
-def test_slot_is_free_after_its_pending_shutdown_job_succeeds(env):
+@pytest.mark.parametrize("state", [State.SILENT, State.OFF])
+def test_slot_is_free_after_a_failed_boot_with_or_without_a_shutdown(env, state):
     env.group()
     (slot,) = env.slots(1)
     env.claim(slot, phase="failed", reason="StartupJobTimeout")
-    patch_metadata(env.store, slot, {"annotations": PowerOffCommand(Outcome.SENT, env.clock.now()).to_annotation()})
+    patch_metadata(env.store, slot, {"annotations": Boot(state).to_annotation()})
     assert [claim.slot_name for claim in env.scaler.increase("lab", 1)] == [slot.name]
 
 

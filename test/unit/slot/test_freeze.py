@@ -12,6 +12,7 @@ from homelab_autoscaler.lifecycle.rules import pause
 from homelab_autoscaler.lifecycle.rules.pause import updated_claim_pause
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.slot.boot.record import Boot, State
 from homelab_autoscaler.slot.freeze import Freeze, FreezeCause, find_active_freeze
 from homelab_autoscaler.slot.paused_timers import PausedTimers
 
@@ -77,9 +78,11 @@ def test_uncached_check_rejects_every_job_in_frozen_pool(make, make_frozen_pool,
     claim = make.claim(phase="booting" if is_startup else "ready", committed=True, deleting=not is_startup, attempt=1)
     job = make.job("startup" if is_startup else "shutdown", suspended=True)
     node = None if is_startup else make.node()
+    boot = Boot() if is_startup else Boot(State.UP, since=make.at(-3600))
+    slot = make.slot(metadata={"annotations": boot.to_annotation()})
 
     def rejection_reason(group, at=10):
-        snapshot = make.snapshot(claim, jobs=[job], node=node, group=group, at=at)
+        snapshot = make.snapshot(claim, jobs=[job], node=node, slot=slot, group=group, at=at)
         blocked = first_blocker(GuardInput(operation, snapshot, Settings(), OperatorState(), claim.uid, job))
         return blocked.message if blocked else ""
 

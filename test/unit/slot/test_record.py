@@ -11,6 +11,7 @@ from pydantic.alias_generators import to_camel
 import homelab_autoscaler
 from homelab_api import names
 from homelab_api.v2alpha1 import Group, NodeClaim
+from homelab_autoscaler.formats.version import FORMAT
 from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.record import record_types
 from homelab_autoscaler.slot.requests import StoredRequests
@@ -18,11 +19,19 @@ from homelab_autoscaler.slot.unreadable import why_unreadable
 
 TIME = "2026-03-04T09:00:00Z"
 EXAMPLES = {
-    "boot": {"id": "b", "since": TIME, "manual": True, "immediateRestarts": 1, "claimUid": "c", "carriedOver": True},
+    "boot": {
+        "state": "Starting",
+        "id": "b",
+        "since": TIME,
+        "origin": "Outside",
+        "hasOwner": True,
+        "restarts": 1,
+        "command": {"outcome": "Unknown", "at": TIME, "error": "e", "failure": "Unreachable"},
+        "startup": {"at": TIME, "until": TIME, "claimUid": "c"},
+    },
     "freeze": {"until": TIME, "since": TIME, "reason": "r"},
     "paused-timers": {"until": None, "remainingStartupTime": "5m0s", "nodeWait": {"since": TIME, "rebootUntil": TIME}},
     "power-devices": {"kept": ["d"], "shared": {"d": ["s"]}},
-    "power-off-command": {"outcome": "Unknown", "at": TIME, "error": "e", "failure": "Unreachable"},
     "power-test": {"until": TIME, "wasRunning": True, "startedBy": "ada"},
     "probe-record": {"request": "1", "startedAt": TIME, "outcome": "Passed", "powerState": "off", "watts": 0.0},
     "remembered-node": {"name": "n", "labels": {"a": "b"}, "taints": [{"key": "a", "effect": "NoSchedule"}]},
@@ -84,26 +93,26 @@ def test_record_with_an_invalid_field_is_neither_overwritten_nor_removed(make, n
         assert valid.changes_to(slot) == record_type.changes(slot, None) == {}
 
 
-@pytest.mark.parametrize("number", ["4", "three", "0"])
+@pytest.mark.parametrize("number", [str(FORMAT + 1), "three", "0"])
 def test_record_is_not_written_to_a_slot_in_an_unknown_format(make, number):
     slot = make.slot(metadata={"annotations": {names.ANNOTATION_FORMAT: number}})
-    assert Boot(manual=True).changes_to(slot) == {}
+    assert Boot(has_owner=True).changes_to(slot) == {}
     assert names.ANNOTATION_FORMAT in why_unreadable(slot)
 
 
 def test_invalid_value_from_another_object_is_left_out_so_that_the_record_stays_readable(make):
-    assert Boot(id="x" * 2000, manual=True).changes_to(make.slot()) == {Boot.annotation: '{"manual":true}'}
+    assert Boot(id="x" * 2000, has_owner=True).changes_to(make.slot()) == {Boot.annotation: '{"hasOwner":true}'}
 
 
 @pytest.mark.parametrize(
     ("name", "key", "value"),
     [
-        ("boot", "manual", 1),
-        ("boot", "manual", "true"),
+        ("boot", "hasOwner", 1),
+        ("boot", "hasOwner", "true"),
         ("boot", "since", 1772614800),
         ("shutdown-progress", "attempts", True),
         ("shutdown-progress", "jobName", "../other"),
-        ("power-off-command", "error", "x" * 1025),
+        ("boot", "command", {"error": "x" * 1025}),
         ("wake-backoff", "outcomes", {"apps/1f\n": "Ran"}),
     ],
     ids=lambda value: str(value)[:16],

@@ -5,6 +5,7 @@ import pytest
 from homelab_api.meta import format_time
 from homelab_autoscaler.cli.commands.explain import format_explanation
 from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
+from homelab_autoscaler.slot.boot.record import Boot, State
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 from homelab_autoscaler.views.explain.slot import explain_slot
 from homelab_autoscaler.views.text import CommandBuilder
@@ -28,7 +29,8 @@ def deadline_lines(snapshot, settings):
 def test_explain_shows_drain_deadline_and_its_source(make, settings, own, expected):
     claim = make.claim(phase="ready", committed=True, deleting=True, spec=own)
     record = ShutdownProgress().started(make.at(-10), timedelta(hours=1), "j", claim.uid).with_drain(make.at(-10), None)
-    slot = make.slot(metadata={"annotations": {ShutdownProgress.annotation: record.serialize()}})
+    boot = Boot(State.UP, since=make.at(-3600))
+    slot = make.slot(metadata={"annotations": record.to_annotation() | boot.to_annotation()})
     lines = deadline_lines(make.snapshot(claim, slot=slot, node=make.node()), settings)
     assert lines == [
         line.format("The drain times out, and the machine stays on while pods remain (") for line in expected
@@ -37,7 +39,8 @@ def test_explain_shows_drain_deadline_and_its_source(make, settings, own, expect
 
 def test_explain_shows_no_drain_deadline_before_drain_starts(make, settings):
     claim = make.claim(phase="ready", committed=True, spec={"drainTimeout": "2m"})
-    assert deadline_lines(make.snapshot(claim, node=make.node()), settings) == []
+    slot = make.slot(metadata={"annotations": Boot(State.UP, since=make.at(-3600)).to_annotation()})
+    assert deadline_lines(make.snapshot(claim, slot=slot, node=make.node()), settings) == []
 
 
 def test_explain_outside_schedule_window_shows_next_opening_and_override(make, settings):

@@ -5,12 +5,11 @@ import pytest
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.cli.output.status_table import powered_on_machines
-from homelab_autoscaler.slot.boot import Boot
+from homelab_autoscaler.slot.boot.record import Boot, DevicePower, State
 from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 GROUP = Group.from_json({"metadata": {"name": "rack"}, "spec": {}})
 GROUP_KEEPING_NODES = Group.from_json({"metadata": {"name": "rack"}, "spec": {"nodeObjects": "Keep"}})
-POWER_UNKNOWN = {"conditions": [{"type": "PowerUnknown", "status": "True"}]}
 
 
 def slot(name="a", boot=None, **status):
@@ -58,13 +57,19 @@ def test_slot_without_node_is_off():
 
 
 @pytest.mark.parametrize("claims", [[claim("booting")], [claim("failed")], []], ids=["booting", "failed", "deleted"])
-def test_started_machine_may_be_on_while_its_shutdown_is_pending(claims):
-    assert listed(slots=[slot(boot=Boot(claim_uid="uid-c"))], claims=claims) == [("a", "node-a", "maybe")]
+def test_started_machine_may_be_on_whatever_happens_to_its_claim(claims):
+    assert listed(slots=[slot(boot=Boot(State.STARTING))], claims=claims) == [("a", "node-a", "maybe")]
     assert listed(slots=[slot(boot=Boot())], claims=claims) == []
 
 
-def test_machine_with_power_unknown_condition_may_be_on():
-    assert listed(slots=[slot(**POWER_UNKNOWN)]) == [("a", "node-a", "maybe")]
+@pytest.mark.parametrize("device", [None, DevicePower.UNKNOWN, DevicePower.ON])
+def test_silent_machine_may_be_on_unless_its_device_reports_it_off(device):
+    assert listed(slots=[slot(boot=Boot(State.SILENT, device=device))]) == [("a", "node-a", "maybe")]
+    assert listed(slots=[slot(boot=Boot(State.OFF, device=DevicePower.OFF))]) == []
+
+
+def test_machine_whose_activity_check_answers_may_be_on():
+    assert listed(slots=[slot(boot=Boot(State.NO_KUBELET))]) == [("a", "node-a", "maybe")]
 
 
 def test_machine_with_unreachable_node_may_be_on():
