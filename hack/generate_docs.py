@@ -14,12 +14,13 @@ from reference_pages.api_reference import api_page
 from reference_pages.decision_tables import decision_table_page
 from reference_pages.metrics import metrics_page
 from reference_pages.settings import settings_page
-from reference_pages.state_machine import power_off_page, state_machine_page
+from reference_pages.state_machine import boots_page, power_off_page, state_machine_page
 
 
 def rendered() -> dict[str, str]:
     """Return the content of each generated page, by file name."""
     return {
+        "design/boots.md": boots_page(),
         "design/decision-rules.md": decision_table_page(),
         "design/power-off.md": power_off_page(),
         "design/state-machine.md": state_machine_page(),

@@ -7,8 +7,9 @@ namespace: homelab-pools
 keep: true
 
 # Pools by name. Each entry is the spec of a `Group`, plus `machines`, which has the spec of each slot by name.
-# `adoptRunningMachines` defaults to true, and `manualPowerOn` to `{keepFor: 2h}`. Use `manualPowerOn: {}` to turn that
-# off. A machine's `kubernetesNodeName` defaults to its name.
+# `adoptRunningMachines` defaults to true, and `manualPowerOn` to `{keepFor: 2h}`. With `manualPowerOn: {}`, a
+# machine with an activity check stays on for the idle timeout instead.
+# A machine's `kubernetesNodeName` defaults to its name.
 groups: {}
 #  rack:
 #    wakeOnDemand: {idleTimeout: 10m}

@@ -71,8 +71,8 @@ spec:
           for: 15m
           labels: {severity: warning}
           annotations:
-            summary: The power state of machine {{ $labels.slot }} is unknown
-            description: The machine may still be on, because its shutdown was not confirmed. Check the machine.
+            summary: Machine {{ $labels.slot }} does not respond
+            description: The machine is requested, or its power device reports it on. It gets no power-off. Check the machine.
             runbook_url: docs/reference/reasons.md#powerunknown
         - alert: HomelabAutoscalerPowerMismatch
           expr: max by (group, slot) (homelab_autoscaler_slot_condition{condition="PowerMismatch"}) == 1

@@ -37,10 +37,9 @@ one of the pool's readiness taints, or has one of these Kubernetes taints:
 ¹ The state is `shuttingdown`, and no operation starts, while a shutdown is in progress. This includes two minutes after
 its Job ends, because a node stays Ready for about 45 seconds after it loses power.
 
-² No claim requests the machine in these rules. The machine also
-counts as on if its kubelet still renews its Lease, or if it has a
-pending shutdown. If the last request ends while the heartbeat is missing, the operator tries one shutdown, because the
-machine may be hung or disconnected instead of off.
+² No claim requests the machine in these rules. The machine also counts as on if its kubelet still renews its Lease,
+during a shutdown, and while its boot is awaited. A [silent machine](boots.md#silent-machines) counts as off, unless a
+forced shutdown is due for it.
 
 ## What each rule does
 

@@ -1,10 +1,13 @@
-"""Renders the diagram and table on the state machine page, and the table on the power-off page."""
+"""Renders the diagram and table on the state machine page, and the tables on the pages for guards and boots."""
 
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.lifecycle import fsm
 from homelab_autoscaler.lifecycle.guards.table import GUARDS, STARTUP
+from homelab_autoscaler.slot.boot import transitions
+from homelab_autoscaler.slot.boot.record import State
 from reference_pages import DOCS, GENERATED_NOTE
+from reference_pages.api_reference import member_docstrings
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -13,6 +16,7 @@ if TYPE_CHECKING:
 
 STATE_MACHINE_PAGE = DOCS / "design" / "state-machine.md"
 POWER_OFF_PAGE = DOCS / "design" / "power-off.md"
+BOOTS_PAGE = DOCS / "design" / "boots.md"
 
 
 def state_machine_page() -> str:
@@ -27,6 +31,26 @@ def power_off_page() -> str:
     lines = (f"| {guard.situation} | {guard.ordinary.value} | {guard.forced.value} |" for guard in rows)
     table = "\n".join(["| Situation | Ordinary shutdown | Forced shutdown |", "|---|---|---|", *lines])
     return _with_sections(POWER_OFF_PAGE, {"table": table})
+
+
+def boots_page() -> str:
+    """Return the page about boots. Only the tables of states and transitions are generated."""
+    meanings = member_docstrings(State)
+    states = ["| State | The machine |", "|---|---|", *(f"| `{state}` | {meanings[state.name]} |" for state in State)]
+    rows = ["| Event | From | Condition | To | Change |", "|---|---|---|---|---|"]
+    rows += map(_boot_transition_row, transitions.TRANSITIONS)
+    return _with_sections(BOOTS_PAGE, {"states": "\n".join(states), "transitions": "\n".join(rows)})
+
+
+def _boot_transition_row(row: transitions.Transition) -> str:
+    sources = "any" if row.sources == transitions.ANY else ", ".join(f"`{state}`" for state in row.sources)
+    condition = _summary(row.condition) if row.condition else ""
+    dest = f"`{row.dest}`" if row.dest else "the same"
+    return f"| `{row.event.__name__}` | {sources} | {condition} | {dest} | {_summary(row.change)} |"
+
+
+def _summary(function: Callable[..., object]) -> str:
+    return (function.__doc__ or "").partition("\n")[0]
 
 
 def _with_sections(path: Path, sections: dict[str, str]) -> str:

@@ -335,9 +335,7 @@ def set_off(
 
 def _describe_silent_off(slot: Node, *, force: bool) -> list[str]:
     if force:
-        return [
-            f"{slot.name} does not respond, so its shutdown is tried once. {POWER_BUTTON_HINT} afterwards"
-        ]
+        return [f"{slot.name} does not respond, so its shutdown is tried once. {POWER_BUTTON_HINT} afterwards"]
     if slot.status.display_status is DisplayStatus.OFF:
         return []
     return [f"{slot.name} is powered off only if it responds. If it is hung, add --force"]

@@ -8,7 +8,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
-from homelab_autoscaler.demand.usage import BlockingPod, is_workload
+from homelab_autoscaler.demand.usage import BlockingPod, has_no_replacement, is_workload
 from homelab_autoscaler.lifecycle.powered_off import is_suspended
 from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.boot.record import State
@@ -146,6 +146,22 @@ class MachineNeeds:
     def of_slot(self, slot: Node) -> Sequence[MachineNeed]:
         """Return the needs of all pods for the machine, oldest pod first. They may not be current."""
         return self._by_slot.get(key_of(slot), ())
+
+    def of_silent_node(self, slot: Node) -> list[MachineNeed]:
+        """Return the needs of the pods that are bound to the slot's node, if it went down without a drain.
+
+        Such a pod never becomes pending. While the machine has a ready claim, `demand.idle` decides instead.
+        """
+        group, node = self._view.group_of(slot), self._view.node_of(slot)
+        if group is None or group.spec.wake_on_demand is None or group.uses_cluster_autoscaler:
+            return []
+        if node is None or not node.status_unknown or Boot.read(slot).silence is None:
+            return []
+        if any(claim.wants_machine and not claim.is_starting_up for claim in self._view.claims_of(slot)):
+            return []
+        pods = (pod for pod in self._view.pods_on(node.name) if has_no_replacement(pod) and not pod.ended)
+        waking = (pod for pod in pods if not (is_ignored(pod, group) or self._trigger.why_restricted(pod)))
+        return [MachineNeed(pod, slot, is_from_volume=False, is_named=False, why_no_wake="") for pod in waking]
 
     def mounts(self, slot: Node) -> list[PodSummary]:
         """Return the pods that may have a share of the machine mounted now."""

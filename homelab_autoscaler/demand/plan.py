@@ -268,8 +268,8 @@ class WakePlanner:
         return pod.state.unschedulable_since is None or not all(why_unfit(needs, room) for room in rooms)
 
     def _wake_needed(self, slot: Node, needs: MachineNeeds, plan: WakePlan) -> None:
-        """Wake a machine that pods name or mount. The slot controller claims a machine that is running."""
-        current = list(filter(needs.is_current, needs.of_slot(slot)))
+        """Wake a machine that pods name, mount or are bound to. The slot controller claims a running machine."""
+        current = [*filter(needs.is_current, needs.of_slot(slot)), *needs.of_silent_node(slot)]
         if not current or any(wake.slot is slot for wake in (*plan.wakes, *plan.deferred)):
             return
         entry, pods = self._candidates.of(slot), [need.pod for need in current if not need.why_no_wake]

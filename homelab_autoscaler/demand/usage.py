@@ -84,6 +84,11 @@ def is_workload(pod: PodSummary) -> bool:
     return pod.controller_kind != "DaemonSet" and names.ANNOTATION_MIRROR_POD not in pod.metadata.annotations
 
 
+def has_no_replacement(pod: PodSummary) -> bool:
+    """Return whether a workload still relies on the pod. A StatefulSet waits until the kubelet confirms its end."""
+    return is_workload(pod) and (not pod.deleting or pod.controller_kind == "StatefulSet")
+
+
 def is_lasting(claim: NodeClaim, now: datetime) -> bool:
     """Return whether the claim is ready and is not about to end by itself."""
     brief = {source.call for source in (SCRIPT, POWER_TEST, *BACKGROUND)}

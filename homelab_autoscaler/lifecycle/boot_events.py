@@ -163,12 +163,12 @@ class BootObserver:
         results = filter(None, map(self._deps.pods.driver_exit, jobs))
         return any(result.reported_power is PowerAction.ON for result in results)
 
-    def _new_boot(self, evidence: Evidence) -> events.Boots:
+    def _new_boot(self, evidence: Evidence) -> events.NewBoot:
         snapshot = self._snapshot
         waking = [request for request in self._requests.counted if request.wakes]
         requester = next((request.requester for request in waking if request.source is not WAKE), "")
         waker = next((request.requester for request in waking if request.source is WAKE), "")
-        event = events.Boots(
+        event = events.NewBoot(
             self._now,
             boot_id(snapshot.slot, self._node),
             has_owner=snapshot.is_reclaimable,
@@ -219,7 +219,7 @@ class BootObserver:
         if self.boot.command != self._snapshot.command:
             return None  # The next reconcile reads the new command.
         outlasted_at = self._snapshot.take_back.outlasted_at(self._node, self._snapshot.now, self._deps.settings)
-        return events.Outlasts(self._now) if self._has_come(outlasted_at) else None
+        return events.CommandExpires(self._now) if self._has_come(outlasted_at) else None
 
     def _find_missing_device(self) -> events.Event | None:
         slot = self._snapshot.slot
@@ -260,15 +260,17 @@ class BootObserver:
         if began_at is None:
             return None
         is_later_off = off is not None and off.set_at is not None and off.set_at >= began_at
-        is_killed = snapshot.has_kill_switch_on and claim is not None
+        released_at = claim.metadata.deletion_timestamp if claim else None
+        is_claim_of_this_boot = claim is not None and (released_at >= began_at if released_at else claim.active)
+        is_killed = snapshot.has_kill_switch_on and is_claim_of_this_boot
         stored = snapshot.stored_requests
         was_found = boot.origin is Origin.UNKNOWN and boot.kept_since in {None, boot.since}
         if is_later_off or is_killed or snapshot.is_tested_off or (was_found and (stored.adopted or stored.untested)):
-            return events.Released(self._now, cancels_reclaim=True)
-        deleted_at = claim.metadata.deletion_timestamp if claim and is_deleted_by_user(claim) else None
+            return events.HoldsEnd(self._now, cancels_reclaim=True)
+        deleted_at = released_at if claim and is_deleted_by_user(claim) else None
         is_deleted = deleted_at is not None and deleted_at >= max(began_at, boot.kept_since or began_at)
         is_forced = snapshot.is_shedding or snapshot.has_kill_switch_on or force_end(off, boot, snapshot.now)
-        return events.Released(self._now) if is_deleted or is_forced else None
+        return events.HoldsEnd(self._now) if is_deleted or is_forced else None
 
     def _find_reclaim(self) -> events.Event | None:
         reclaim = self._snapshot.reclaim

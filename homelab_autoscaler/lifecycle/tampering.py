@@ -4,8 +4,7 @@ The operator writes a token into each Job that it unsuspends. A Job that runs wi
 check. A suspended Job with the token was stopped by someone else, usually a queueing controller, and could resume when
 it is no longer needed.
 
-In both cases the Job's result is unknown. It counts as neither success nor failure, and a pending shutdown stays
-pending.
+In both cases the Job's result is unknown. It counts as neither success nor failure.
 """
 
 from typing import TYPE_CHECKING, Final, NamedTuple

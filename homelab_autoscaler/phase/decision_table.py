@@ -231,7 +231,7 @@ RULES: Final[tuple[Rule, ...]] = (
         slot_phase=SlotPhase.BOOTING,
         state=MachineState.STARTINGUP,
         title="The machine is claimed, but is not ready or does not respond.",
-        action="fail the claim with MachineGone if the heartbeat is missing for one boot window",
+        action="end the claim if the heartbeat is missing for one boot window",
     ),
     _rule(
         number=9,

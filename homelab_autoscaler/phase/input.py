@@ -78,7 +78,7 @@ class Input:
         power: ON if the Kubernetes Node is Ready. OFF alone does not prove that the machine is off.
         usable: The node can accept pods.
         off_confirmed: The node is not Ready and its kubelet heartbeat has stopped. Ignored while `power` is ON.
-        shutdown_pending: The operator may have powered the machine on, and nothing has proven that it is off again.
+        assumed_on: The machine counts as on even without a heartbeat, for example while its boot is awaited.
         not_ready_but_alive: The node is not Ready, but its kubelet is still running, for example renewing its Lease.
         shutdown_in_flight: A shutdown Job is unfinished, or it ended so recently (within the settle time) that the
             machine may still be powering off.
@@ -95,7 +95,7 @@ class Input:
     power: PowerState = PowerState.OFF
     usable: bool = False
     off_confirmed: bool = False
-    shutdown_pending: bool = False
+    assumed_on: bool = False
     not_ready_but_alive: bool = False
     shutdown_in_flight: bool = False
     has_duplicate_claims: bool = False
@@ -112,12 +112,12 @@ class Input:
         """Whether the machine must be treated as on when no claim wants it.
 
         This is broader than the observed power state. It also covers a running kubelet on a node that is not Ready, and
-        a pending shutdown, even if the claim that caused it is gone. The rules for a claim that still wants its
-        machine use the observed power state instead.
+        a machine that is assumed on. The rules for a claim that still wants its machine use the observed power
+        state instead.
         """
         if self.power is PowerState.ON or self.not_ready_but_alive:
             return True
-        return self.shutdown_pending and self.claim_kind in (ClaimKind.NONE, ClaimKind.DELETING, ClaimKind.TERMINAL)
+        return self.assumed_on and self.claim_kind in (ClaimKind.NONE, ClaimKind.DELETING, ClaimKind.TERMINAL)
 
 
 def _precedence(claim: NodeClaim) -> tuple[datetime, bool, str]:

@@ -75,7 +75,7 @@ class Off(UserRequest):
     """The value of `StoredRequests.off`."""
 
     set_at: Time | None = None
-    """When a user set it. It ends the time for which an earlier boot without a claim keeps the machine on."""
+    """When a user set it. It ends the time for which an earlier outside boot keeps the machine on."""
     forced_at: Time | None = None
     """When a user ran `off --force`. The operator removes it when that boot has ended."""
     for_pool: Flag = False

@@ -59,7 +59,7 @@ def _next_question_at(snapshot: SlotSnapshot, settings: Settings) -> datetime | 
         return None
     if reclaim is not None and reclaim.spec.source is ReclaimSource.POWER_BUTTON and snapshot.is_running:
         return _next_check_at(snapshot, settings)
-    return None if snapshot.has_pending_shutdown and not claim else silence.check_question_at(snapshot, settings)
+    return None if snapshot.is_assumed_on and not claim else silence.check_question_at(snapshot, settings)
 
 
 def _idle_wait(snapshot: SlotSnapshot) -> Condition | None:

@@ -49,8 +49,8 @@ def clean_up(deps: Dependencies, snapshot: SlotSnapshot) -> None:
 
 
 def _is_idle(snapshot: SlotSnapshot) -> bool:
-    """Return whether the machine is confirmed off, with no claim, Job, lock, drain or pending shutdown."""
-    is_held = any(claim.holds_machine for claim in snapshot.claims) or snapshot.has_pending_shutdown
+    """Return whether the machine is confirmed off, with no claim, Job, lock, drain or awaited boot."""
+    is_held = any(claim.holds_machine for claim in snapshot.claims) or snapshot.is_assumed_on
     is_busy = snapshot.unfinished_jobs() or snapshot.shutdown_progress.in_progress or read_lock(snapshot.slot)
     return snapshot.decision_input().off_confirmed and not (is_held or is_busy or _needs_node_cleanup(snapshot))
 

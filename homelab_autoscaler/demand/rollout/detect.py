@@ -11,7 +11,7 @@ from homelab_api.core import Taint
 from homelab_autoscaler.demand.pod_fit.fit import why_excluded
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary
 from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
-from homelab_autoscaler.demand.usage import is_workload
+from homelab_autoscaler.demand.usage import has_no_replacement
 from homelab_autoscaler.slot.moved_pods import MovedPods, owner_uid
 from homelab_autoscaler.slot.tolerations import DRAIN_TAINTS, TaintToleration, describe_drain_toleration
 
@@ -80,8 +80,7 @@ def find_daemon_set_rollouts(
 
 def find_pod_rollouts(pods: Iterable[PodSummary]) -> Iterator[Rollout]:
     """Yield the controllers, other than DaemonSets, of the pods on a Node."""
-    # A StatefulSet replaces a terminating pod only after the kubelet has confirmed its end.
-    pods = (pod for pod in pods if is_workload(pod) and (not pod.deleting or pod.controller_kind == "StatefulSet"))
+    pods = filter(has_no_replacement, pods)
     for controller, own in _by_controller(pods).items():
         waiting = [pod for pod in own if pod.state.awaits_kubelet or _may_be_stranded(pod)]
         is_available = all(pod.state.is_ready for pod in own)

@@ -61,20 +61,23 @@ def _boot(machine: StoredMachine, old: OldBoot, command: OldCommand, now: dateti
         "restarts": old.immediate_restarts,
         "wasShed": _was_shed(machine),
         "command": new_command or None,
-        "startup": _startup(old),
+        "startup": _startup(old, command),
     }
 
 
 def _state(old: OldBoot, command: OldCommand) -> str:
-    if _startup(old):
+    if _startup(old, command):
         return "Starting"
     if command.outcome != "NotSent":
         return "Off" if command.last_heartbeat else "Stopping"
     return "Up" if old.since else "Off"
 
 
-def _startup(old: OldBoot) -> JsonObject | None:
+def _startup(old: OldBoot, command: OldCommand) -> JsonObject | None:
+    """Return the startup. Format 3 kept it after the shutdown that followed a failed boot."""
     if old.startup_at is None or old.startup_until is None:
+        return None
+    if command.outcome in {"Sent", "AlreadyOff"} and command.at and command.at > old.startup_at:
         return None
     times = {"at": time_text(old.startup_at), "until": time_text(old.startup_until)}
     return without_empty(times | {"claimUid": old.claim_uid})

@@ -2,7 +2,8 @@
 
 from typing import TYPE_CHECKING, Annotated, Final, Literal
 
-from pydantic import AwareDatetime, BaseModel, ConfigDict, Field, StrictBool, StrictInt, StrictStr, ValidationError
+import orjson
+from pydantic import AwareDatetime, BaseModel, ConfigDict, Field, NonNegativeInt, ValidationError
 from pydantic.alias_generators import to_camel
 
 from homelab_autoscaler.formats.stored import DamagedRecordError, annotations_of, read_record
@@ -14,23 +15,25 @@ BOOT: Final = "infra.homecluster.dev/boot"
 COMMAND: Final = "infra.homecluster.dev/power-off-command"
 _KEYS_OF_FORMAT_4: Final = frozenset({"state", "origin", "command", "silentSince", "startup", "device", "wasShed"})
 
+_Text = Annotated[str, Field(max_length=1024)]
+
 
 class _Record(BaseModel):
-    model_config = ConfigDict(alias_generator=to_camel, extra="allow", defer_build=True)
+    model_config = ConfigDict(alias_generator=to_camel, extra="allow", strict=True, defer_build=True)
 
 
 class OldBoot(_Record):
     """The record `boot`."""
 
-    id: StrictStr = ""
+    id: _Text = ""
     since: AwareDatetime | None = None
-    manual: StrictBool = False
-    has_owner: StrictBool = False
-    immediate_restarts: Annotated[StrictInt, Field(ge=0)] = 0
+    manual: bool = False
+    has_owner: bool = False
+    immediate_restarts: NonNegativeInt = 0
     startup_at: AwareDatetime | None = None
     startup_until: AwareDatetime | None = None
-    claim_uid: StrictStr = ""
-    carried_over: StrictBool = False
+    claim_uid: _Text = ""
+    carried_over: bool = False
 
 
 class OldCommand(_Record):
@@ -39,12 +42,12 @@ class OldCommand(_Record):
     outcome: Literal["NotSent", "Unknown", "Sent", "AlreadyOff"] = "NotSent"
     at: AwareDatetime | None = None
     refused_at: AwareDatetime | None = None
-    error: StrictStr = ""
+    error: _Text = ""
     failure: Literal["Inhibited", "Unreachable"] | None = None
-    node_before: StrictStr = ""
-    last_heartbeat: StrictStr = ""
-    is_repeated: StrictBool = False
-    is_stopping: StrictBool = False
+    node_before: _Text = ""
+    last_heartbeat: _Text = ""
+    is_repeated: bool = False
+    is_stopping: bool = False
 
 
 def read_records(slot: JsonObject) -> tuple[OldBoot, OldCommand] | None:
@@ -61,6 +64,6 @@ def read_records(slot: JsonObject) -> tuple[OldBoot, OldCommand] | None:
 
 def _read[T: _Record](model: type[T], slot: JsonObject, key: str) -> T:
     try:
-        return model.model_validate(read_record(slot, key))
+        return model.model_validate_json(orjson.dumps(read_record(slot, key)))
     except ValidationError as error:
         raise DamagedRecordError(key) from error

@@ -37,7 +37,7 @@ def already_running(inputs: GuardInput) -> Delay | None:
         message = (
             f"Node {snapshot.node_name} is not Ready, but the machine is running or rebooting, so it is not powered "
             "on. The operator waits until the kubelet has been gone for one boot window. Check `kubectl describe node "
-            f"{snapshot.node_name}`."
+            f"{snapshot.node_name}`, or restart the kubelet."
         )
         return Delay("NodeNotReady", message, pause.until if pause else None)
     return None

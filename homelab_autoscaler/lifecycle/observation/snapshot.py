@@ -5,7 +5,6 @@ directly from the API server.
 
 Terms that are used below:
 
-- A pending shutdown means that a machine without a heartbeat still counts as on. See `has_pending_shutdown`.
 - In a reclaim, the person who owns a machine takes it out of the cluster. A return ends the reclaim.
 - A claim "wants the machine" while it is active and not being deleted.
 """
@@ -23,6 +22,7 @@ from homelab_autoscaler.claim.transitions import STARTUP_FAILURES
 from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start
 from homelab_autoscaler.lifecycle.observation.forced_silence import forced_shutdown_at
 from homelab_autoscaler.lifecycle.observation.slot_objects import SlotObjects
+from homelab_autoscaler.lifecycle.rules.left_on import owner_without_check
 from homelab_autoscaler.phase import ClaimInput, Input, Operation, has_duplicate_claims
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.slot.boot.evidence import Evidence, find_evidence
@@ -139,23 +139,23 @@ class SlotSnapshot(SlotObjects):
     def is_kubelet_stopped(self) -> bool:
         """Whether the kubelet is known to have stopped.
 
-        A missing Node or Lease counts as stopped only if no shutdown is pending. Otherwise the operator may have
-        powered the machine on, and it may still be booting. A kubelet can also register before it creates its Lease.
+        A missing Node or Lease does not count while the machine is assumed on, because it may still be booting. A
+        kubelet can also register before it creates its Lease.
         """
         if self.heartbeat is not Heartbeat.NOT_FOUND:
             return self.heartbeat is Heartbeat.STOPPED
-        return not (self.has_pending_shutdown or self.is_running)
+        return not (self.is_assumed_on or self.is_running)
 
     @property
     def may_be_running(self) -> bool:
-        """Whether the kubelet runs, a shutdown is pending, or the Node exists and is not confirmed off."""
+        """Whether the kubelet runs, the machine is assumed on, or the Node exists and is not confirmed off."""
         if self.slot.spec.unsupported_reason or self.awaits_probe:
             return True  # Its state is unknown.
         inputs = self.decision_input()
         return inputs.counts_as_on or (self.node is not None and not inputs.off_confirmed)
 
     @cached_property
-    def has_pending_shutdown(self) -> bool:
+    def is_assumed_on(self) -> bool:
         """Whether the machine counts as on although it may have no heartbeat.
 
         That holds during a shutdown, while a boot is awaited, if its activity check answers, and for a forced shutdown.
@@ -210,8 +210,8 @@ class SlotSnapshot(SlotObjects):
     def settle_until(self) -> datetime | None:
         """Return the end of the settle time after a shutdown Job, or None if there is nothing to wait for.
 
-        The wait applies while the kubelet appears to be running, or a shutdown is pending and no claim wants the
-        machine. Without the wait, the decision table would repeat a successful shutdown until the heartbeat is known to
+        The wait applies while the kubelet appears to be running, or the machine is assumed on and no claim wants
+        it. Without the wait, the decision table would repeat a successful shutdown until the heartbeat is known to
         have stopped. A new claim waits too, because a machine that is about to power off would ignore a power-on
         command. A new boot ends the wait.
         """
@@ -220,10 +220,10 @@ class SlotSnapshot(SlotObjects):
             return None  # The guard `retry_backoff` delays the next Job, without delaying a take-back.
         claim = self.owning_claim
         is_requested = claim is not None and claim.wants_machine
-        shutdown_pending = not is_requested and self.has_pending_shutdown
+        is_going_off = not is_requested and self.is_assumed_on
         # A probe can fail long before the machine is off.
         may_miss_startup = is_requested and self.slot.spec.probe and not has_harmless_startup(self.slot)
-        if ended is None or not (self.is_running or shutdown_pending or may_miss_startup):
+        if ended is None or not (self.is_running or is_going_off or may_miss_startup):
             return None
         until = ended + timedelta(seconds=self.power_off_wait)
         return until if self.now < until else None
@@ -250,7 +250,8 @@ class SlotSnapshot(SlotObjects):
         counted_on_slot = record.last_attempt_job_name == record.job_name
         counted_on_claim = any(claim.status.shutdown_job_name == record.job_name for claim in self.claims)
         claim_is_gone = bool(record.claim_uid) and all(claim.uid != record.claim_uid for claim in self.claims)
-        may_have_existed = claim_is_gone and not self.boot.is_reclaim_due  # No Job follows a drain for an owner.
+        is_drain_for_owner = self.boot.is_reclaim_due or owner_without_check(self)  # No Job follows such a drain.
+        may_have_existed = claim_is_gone and not is_drain_for_owner
         return record.job_name if counted_on_slot or counted_on_claim or may_have_existed else ""
 
     @cached_property
@@ -337,7 +338,7 @@ class SlotSnapshot(SlotObjects):
             power=self.power,
             usable=self.unusable_reason is None,
             off_confirmed=off and self.is_kubelet_stopped and not self.awaits_probe,
-            shutdown_pending=self.has_pending_shutdown,
+            assumed_on=self.is_assumed_on,
             not_ready_but_alive=off and kubelet_alive,
             shutdown_in_flight=shutdown_in_flight,
             unrecorded_operation=self.unrecorded_operation(ignore_job_uid),

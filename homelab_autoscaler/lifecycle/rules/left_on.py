@@ -5,7 +5,7 @@ See docs/design/power-off.md.
 
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.lifecycle.node.patches import has_drain_changes, has_grace_cordon
+from homelab_autoscaler.phase.usable import drain_taint_time
 from homelab_autoscaler.slot.power_test import STARTUP_CHANGED, power_test_advice
 from homelab_autoscaler.slot.reclaim_request import return_grace_end
 
@@ -99,6 +99,6 @@ def is_left_on(snapshot: SlotSnapshot) -> bool:
     """Return whether no drain or shutdown follows or is under way, so that no finalizer has to wait for one."""
     if snapshot.unfinished_jobs() or snapshot.shutdown_progress.in_progress:
         return False
-    is_drained = has_drain_changes(snapshot.node) and not has_grace_cordon(snapshot.node)
+    is_drained = snapshot.node is None or drain_taint_time(snapshot.node) is not None
     awaits_drain = snapshot.is_running and not is_drained
     return any(cause(snapshot) for cause in _CAUSES if not (cause is owner_without_check and awaits_drain))

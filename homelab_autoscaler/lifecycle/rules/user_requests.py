@@ -105,9 +105,8 @@ def is_test_over(snapshot: SlotSnapshot) -> bool:
 
 
 def manual_power_on_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
-    """Keep a machine on for a while after an outside boot or `wake`."""
+    """Keep a machine on for a while after an outside boot or `wake`. It counts whenever the machine responds."""
     snapshot = inputs.snapshot
-    is_claimable = snapshot.is_running and not snapshot.freeze  # A frozen pool keeps it on without changing its Node.
-    is_claimed = snapshot.live_claim and snapshot.live_claim.status.ready_at
-    if (is_claimable or is_claimed) and (until := kept_until(snapshot)):
+    is_claimable = snapshot.live_claim or not snapshot.freeze  # A frozen pool keeps it on without changing its Node.
+    if snapshot.is_running and is_claimable and (until := kept_until(snapshot)):
         yield MachineRequest(MANUAL_POWER_ON, until=until, wakes=False)

@@ -124,7 +124,7 @@ def _describe_silent(snapshot: SlotSnapshot) -> Display | None:
         return None if claim.is_starting_up else Display(DisplayStatus.STARTING, "it does not respond")
     if snapshot.awaits_boot:
         return Display(DisplayStatus.STARTING, "")
-    return None if snapshot.has_pending_shutdown else _describe_unrequested_silence(snapshot)
+    return None if snapshot.is_assumed_on else _describe_unrequested_silence(snapshot)
 
 
 def _describe_unrequested_silence(snapshot: SlotSnapshot) -> Display:
@@ -192,6 +192,8 @@ def _describe_startup(snapshot: SlotSnapshot, conditions: Sequence[Condition]) -
     is_pending = inputs.claim_kind is ClaimKind.PENDING
     if is_pending and inputs.shutdown_in_flight:
         return Display(DisplayStatus.STOPPING, "shutting down, and starts again afterwards")
+    if _has_stayed_unusable(snapshot):
+        return Display(DisplayStatus.PROBLEM, "its boot has failed")  # The condition Waiting names the fix.
     if snapshot.power is PowerState.ON:
         # The readiness gate is about to remove a cordon that the last shutdown left behind.
         if node is not None and has_foreign_cordon(node):
@@ -201,6 +203,15 @@ def _describe_startup(snapshot: SlotSnapshot, conditions: Sequence[Condition]) -
     if snapshot.is_running:
         return Display(DisplayStatus.STARTING, _why_unusable(snapshot, conditions))
     return Display(DisplayStatus.OFF if is_pending else DisplayStatus.STARTING, unanswered_wake(snapshot.slot, claim))
+
+
+def _has_stayed_unusable(snapshot: SlotSnapshot) -> bool:
+    """Return whether the machine responds, but a claim has failed during this boot and it is still not usable."""
+    last, since = snapshot.slot.status.last_claim, snapshot.boot.since
+    has_failed = (
+        last is not None and last.last_failure_at is not None and since is not None and last.last_failure_at >= since
+    )
+    return has_failed and snapshot.is_running and not snapshot.is_usable
 
 
 def _describe_shutdown(snapshot: SlotSnapshot, conditions: Sequence[Condition], settings: Settings) -> Display:

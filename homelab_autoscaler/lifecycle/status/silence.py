@@ -65,12 +65,8 @@ def _describe_fix(snapshot: SlotSnapshot) -> str:
 def describe_stopped_force(slot: Node, now: datetime) -> str:
     """Return why `off --force` has not powered off a machine that does not respond, and the fix. Otherwise ""."""
     boot, off = Boot.read(slot), find_keep_off(slot, now)
-    if (
-        boot.state in {State.UP, State.STOPPING}
-        or off is None
-        or off.forced_at is None
-        or not force_end(off, boot, now)
-    ):
+    is_forced_while_silent = force_end(off, boot, now) and boot.state not in {State.UP, State.STOPPING}
+    if not is_forced_while_silent or off is None or off.forced_at is None:
         return ""
     command, causes = boot.command, [delay.message for delay in slot.status.power_off_delays]
     if command.ended_at and command.ended_at >= off.forced_at:

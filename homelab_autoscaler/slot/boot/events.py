@@ -63,7 +63,7 @@ class BootFails(Event):
 
 
 @dataclass(frozen=True)
-class Boots(Event):
+class NewBoot(Event):
     """The machine responds with a new boot.
 
     Attributes:
@@ -155,7 +155,7 @@ class ShutdownEnds(Event):
 
 
 @dataclass(frozen=True)
-class Outlasts(Event):
+class CommandExpires(Event):
     """The machine has kept running for so long that its power-off command can no longer take effect."""
 
 
@@ -165,7 +165,7 @@ class Woken(Event):
 
 
 @dataclass(frozen=True)
-class Released(Event):
+class HoldsEnd(Event):
     """A user, a power cut or an adoption ends the time for which a boot keeps the machine on."""
 
     cancels_reclaim: bool = False

@@ -1,6 +1,6 @@
 """The record of a machine's latest boot. Only `transitions` changes it."""
 
-from dataclasses import dataclass
+from dataclasses import KW_ONLY, dataclass
 from datetime import datetime, timedelta
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final, Self, override
@@ -131,6 +131,7 @@ class PowerOffCommand:
 
     outcome: Outcome = Outcome.NOT_SENT
     """`Sent`, `Unknown` or `AlreadyOff`. Absent if no command was sent, which never replaces an earlier outcome."""
+    _: KW_ONLY
     cause: ShutdownCause | None = None
     """Why the last drain began."""
     at: Time | None = None

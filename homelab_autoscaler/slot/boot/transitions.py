@@ -11,15 +11,15 @@ from typing import TYPE_CHECKING, Any, Final
 from homelab_autoscaler.slot.boot.events import (
     Answer,
     BootFails,
-    Boots,
     CheckEnds,
+    CommandExpires,
     DeviceReports,
     Event,
     GoesSilent,
-    Outlasts,
+    HoldsEnd,
+    NewBoot,
     PowerCutChanges,
     Reclaimed,
-    Released,
     Responds,
     ShutdownBegins,
     ShutdownEnds,
@@ -81,7 +81,7 @@ def was_off(_boot: Boot, event: StartupAnswered) -> bool:
     return event.answer is Answer.WAS_OFF
 
 
-def command_reaches_new_boot(_boot: Boot, event: Boots) -> bool:
+def command_reaches_new_boot(_boot: Boot, event: NewBoot) -> bool:
     """The last power-off command can still take effect."""
     return event.keeps_command
 
@@ -123,7 +123,7 @@ def is_confirmed_by_device(_boot: Boot, event: ShutdownEnds) -> bool:
 
 def has_succeeded(_boot: Boot, event: ShutdownEnds) -> bool:
     """The Job has succeeded."""
-    return event.outcome is not Outcome.UNKNOWN
+    return event.outcome in {Outcome.SENT, Outcome.ALREADY_OFF}
 
 
 # Changes
@@ -189,7 +189,7 @@ def store_failed_boot(boot: Boot, event: BootFails) -> Boot:
     return replace(failed, device=None, device_at=event.at) if boot.state is State.STARTING else failed
 
 
-def begin_boot(old: Boot, event: Boots) -> Boot:
+def begin_boot(old: Boot, event: NewBoot) -> Boot:
     """Begin a new boot, and decide who has caused it."""
     origin, woken_by = _find_origin(old, event)
     startup, is_outside = old.outstanding_startup(event.at), origin is not Origin.OPERATOR
@@ -200,7 +200,7 @@ def begin_boot(old: Boot, event: Boots) -> Boot:
         origin=origin,
         woken_by=woken_by,
         has_owner=event.has_owner,
-        kept_since=event.at if is_outside and not event.has_owner else None,
+        kept_since=event.at if is_outside and not event.has_owner else old.kept_since,
         is_reclaim_due=is_outside and event.has_owner,
         has_grace=True,
         restarts=_count_restarts(old, event) if origin is Origin.OUTSIDE else 0,
@@ -208,7 +208,7 @@ def begin_boot(old: Boot, event: Boots) -> Boot:
     )
 
 
-def _find_origin(old: Boot, event: Boots) -> tuple[Origin, str]:
+def _find_origin(old: Boot, event: NewBoot) -> tuple[Origin, str]:
     startup = old.outstanding_startup(event.at)
     if event.requester:
         return Origin.OPERATOR, startup.requester if startup and not startup.is_wake else event.requester
@@ -219,7 +219,7 @@ def _find_origin(old: Boot, event: Boots) -> tuple[Origin, str]:
     return Origin.UNKNOWN if event.has_no_record else Origin.OUTSIDE, ""
 
 
-def _count_restarts(old: Boot, event: Boots) -> int:
+def _count_restarts(old: Boot, event: NewBoot) -> int:
     command = old.command
     if event.is_shutdown_running:
         return old.restarts + 1
@@ -229,7 +229,7 @@ def _count_restarts(old: Boot, event: Boots) -> int:
     return old.restarts if was_reboot else 0
 
 
-def begin_boot_with_command(old: Boot, event: Boots) -> Boot:
+def begin_boot_with_command(old: Boot, event: NewBoot) -> Boot:
     """Begin a new boot that keeps the command."""
     return replace(begin_boot(old, event), command=PowerOffCommand(Outcome.UNKNOWN, at=old.command.at or event.at))
 
@@ -252,7 +252,7 @@ def _without_silence(boot: Boot) -> Boot:
     )
 
 
-def forget_command(boot: Boot, _event: Outlasts) -> Boot:
+def forget_command(boot: Boot, _event: CommandExpires) -> Boot:
     """Forget the command, except its error."""
     command = PowerOffCommand(error=boot.command.error, failure=boot.command.failure)
     return replace(_without_silence(boot), command=command)
@@ -286,7 +286,7 @@ def store_device_power(boot: Boot, event: DeviceReports) -> Boot:
 
 
 def store_unexpected_power(boot: Boot, event: DeviceReports) -> Boot:
-    """Store the answer, and begin a silence."""
+    """Store the answer, and count the silence from now."""
     return replace(store_device_power(boot, event), silent_since=event.at)
 
 
@@ -324,8 +324,8 @@ def store_command(boot: Boot, event: ShutdownEnds) -> Boot:
         outcome = Outcome.SENT  # The earlier command has taken effect.
     command = PowerOffCommand(
         outcome,
-        old.cause,
-        event.at,
+        cause=old.cause,
+        at=event.at,
         error=event.error,
         failure=event.failure,
         failed_jobs=old.failed_jobs + 1 if outcome is Outcome.UNKNOWN else 0,
@@ -352,7 +352,7 @@ def keep_on(boot: Boot, event: Woken) -> Boot:
     return replace(boot, kept_since=event.at)
 
 
-def end_holds(boot: Boot, event: Released) -> Boot:
+def end_holds(boot: Boot, event: HoldsEnd) -> Boot:
     """End what the boot keeps on."""
     is_reclaim_due = boot.is_reclaim_due and not event.cancels_reclaim
     return replace(boot, kept_since=None, has_grace=False, is_reclaim_due=is_reclaim_due)
@@ -416,8 +416,8 @@ TRANSITIONS: Final = tuple(Transition(*row) for row in (
 
     (BootFails,       (STARTING, SILENT),      None,                     SILENT,     store_failed_boot),
 
-    (Boots,           ANY,                     command_reaches_new_boot, STOPPING,   begin_boot_with_command),
-    (Boots,           ANY,                     None,                     UP,         begin_boot),
+    (NewBoot,           ANY,                     command_reaches_new_boot, STOPPING,   begin_boot_with_command),
+    (NewBoot,           ANY,                     None,                     UP,         begin_boot),
 
     (Responds,        ANY,                     has_command,              STOPPING,   end_silence),
     (Responds,        ANY,                     None,                     UP,         end_silence),
@@ -443,10 +443,10 @@ TRANSITIONS: Final = tuple(Transition(*row) for row in (
     (ShutdownEnds,    (SILENT, NO_KUBELET),    None,                     SILENT,     store_command_and_ask_device),
     (ShutdownEnds,    (OFF, STARTING),         None,                     None,       store_command),
 
-    (Outlasts,        ANY,                     has_command,              UP,         forget_command),
+    (CommandExpires,        ANY,                     has_command,              UP,         forget_command),
 
     (Woken,           (UP,),                   None,                     None,       keep_on),
-    (Released,        ANY,                     None,                     None,       end_holds),
+    (HoldsEnd,        ANY,                     None,                     None,       end_holds),
     (Reclaimed,       ANY,                     None,                     None,       end_due_reclaim),
     (PowerCutChanges, ANY,                     None,                     None,       store_power_cut),
 ))

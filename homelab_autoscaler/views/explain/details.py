@@ -55,7 +55,7 @@ def detail_lines(snapshot: SlotSnapshot, settings: Settings, schedule_text: str)
         ),
         Line("Rule", f"{rule.name}: {rule.title}"),
         Line("Operation due", _describe_next_operation(snapshot, settings)),
-        Line("Needs shutdown", "yes" if snapshot.has_pending_shutdown and not why_left_on(snapshot) else ""),
+        Line("Needs shutdown", "yes" if snapshot.is_assumed_on and not why_left_on(snapshot) else ""),
         Line("Lock", lock_text),
         *(
             Line("Job", f"{job.name} ({job_type(job)}): {job_state(job, snapshot.slot, reclaim)}")

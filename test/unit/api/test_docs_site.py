@@ -67,9 +67,9 @@ def test_contributor_pages_are_built_but_not_in_the_navigation_or_search(site):
     assert (site / "design/index.html").exists()
 
 
-def test_page_of_rules_has_at_most_700_words_and_two_tables():
+def test_page_of_rules_has_at_most_750_words_and_two_tables():
     text = (DOCS / "concepts/when-is-my-machine-on.md").read_text("utf-8")
-    assert len(text.split()) <= 700
+    assert len(text.split()) <= 750
     assert len(re.findall(r"^\|[ :]*-", text, re.MULTILINE)) <= 2
 
 

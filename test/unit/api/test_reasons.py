@@ -55,9 +55,10 @@ def sources():
 
 def event_reasons(path, nodes):
     """Yield the constants of modules named events.py and the literal reasons in `event` calls."""
+    is_event_list = path.name == "events.py"
     for node in nodes:
         match node:
-            case ast.AnnAssign(value=ast.Constant(value=str(text))) if path.name == "events.py":
+            case ast.AnnAssign(annotation=ast.Name(id="Final"), value=ast.Constant(value=str(text))) if is_event_list:
                 yield text
             case ast.Call(func=ast.Attribute(attr="event"), args=[_, _, ast.Constant(value=str(text)), *_]):
                 yield text

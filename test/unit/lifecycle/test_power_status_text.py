@@ -20,7 +20,7 @@ from homelab_autoscaler.slot.boot.transitions import next_record
 from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 COMPLETED_CLAIM = {"name": "c", "uid": "u", "phase": "completed", "reason": "NodeDeleted"}
-BOOTS = events.Boots(NOW, "")
+BOOTS = events.NewBoot(NOW, "")
 GOES_SILENT = events.GoesSilent(NOW, since=NOW)
 SHUT_DOWN = (BOOTS, events.ShutdownEnds(NOW, Outcome.SENT), GOES_SILENT)
 SHUTDOWN_FAILED = (BOOTS, events.ShutdownEnds(NOW, Outcome.UNKNOWN), GOES_SILENT)

@@ -74,7 +74,7 @@ def test_each_rule_matches_specification(number, claim, power, usable, phase, ma
 @pytest.mark.parametrize(("power", "machine_state"), [(ON, MachineState.READY), (OFF, MachineState.SHUTDOWN)])
 def test_reclaimed_machine_gets_no_operation_regardless_of_claim(claim, power, machine_state):
     inputs = Input(
-        reclaimed=True, claim=claim, power=power, usable=power is ON, shutdown_pending=True, not_ready_but_alive=True
+        reclaimed=True, claim=claim, power=power, usable=power is ON, assumed_on=True, not_ready_but_alive=True
     )
     assert matching_rule(inputs).name is RuleName.RECLAIMED
     assert derive(inputs) is SlotPhase.RECLAIMED
@@ -103,19 +103,16 @@ def test_startup_waits_for_running_shutdown_job():
 
 @pytest.mark.parametrize("claim", [*DELETING, *ENDED])
 def test_pending_shutdown_makes_off_machine_count_as_on(claim):
-    inputs = Input(claim=claim, power=OFF, shutdown_pending=True)
+    inputs = Input(claim=claim, power=OFF, assumed_on=True)
     assert derive(inputs) is SlotPhase.DRAINING
     assert state(inputs) is MachineState.READY
     assert next_event(inputs) is STOP
     assert not can_finalize_claim(inputs)
-    assert (
-        state(Input(claim=claim, power=OFF, shutdown_pending=True, shutdown_in_flight=True))
-        is MachineState.SHUTTINGDOWN
-    )
+    assert state(Input(claim=claim, power=OFF, assumed_on=True, shutdown_in_flight=True)) is MachineState.SHUTTINGDOWN
 
 
 def test_pending_shutdown_on_slot_counts_without_claim():
-    inputs = Input(claim=None, power=OFF, shutdown_pending=True)
+    inputs = Input(claim=None, power=OFF, assumed_on=True)
     assert matching_rule(inputs).name is RuleName.UNCLAIMED_ON
     assert next_event(inputs) is STOP
 
@@ -131,7 +128,7 @@ def test_kubelet_heartbeat_makes_off_machine_count_as_on(claim):
 @pytest.mark.parametrize("claim", [PENDING, READY])
 def test_pending_shutdown_and_heartbeat_do_not_change_rule_of_active_claim(claim):
     plain = Input(claim=claim, power=OFF)
-    needs_shutdown = Input(claim=claim, power=OFF, shutdown_pending=True, not_ready_but_alive=True)
+    needs_shutdown = Input(claim=claim, power=OFF, assumed_on=True, not_ready_but_alive=True)
     assert matching_rule(needs_shutdown) is matching_rule(plain)
 
 
@@ -140,7 +137,7 @@ def test_claim_is_released_only_when_power_off_is_confirmed(claim):
     assert not can_finalize_claim(Input(claim=claim, power=OFF))
     assert can_finalize_claim(Input(claim=claim, power=OFF, off_confirmed=True))
     assert not can_finalize_claim(Input(claim=claim, power=ON, off_confirmed=True))
-    assert not can_finalize_claim(Input(claim=claim, power=OFF, off_confirmed=True, shutdown_pending=True))
+    assert not can_finalize_claim(Input(claim=claim, power=OFF, off_confirmed=True, assumed_on=True))
 
 
 CLAIMS = [
@@ -210,7 +207,7 @@ def test_claimed_machine_is_never_shut_down():
     for inputs in EVERY_INPUT:
         if next_event(inputs) is STOP:
             assert inputs.claim is None or inputs.claim.deleting or inputs.claim.phase.terminal
-            assert inputs.power is ON or inputs.shutdown_pending or inputs.not_ready_but_alive
+            assert inputs.power is ON or inputs.assumed_on or inputs.not_ready_but_alive
 
 
 def test_no_operation_starts_during_another_or_with_conflicting_claims():

@@ -103,9 +103,9 @@ spec:
             severity: critical
         - alert: HomelabAutoscalerPowerUnknown
           annotations:
-            description: 'The machine may still be on, because its shutdown was not confirmed. Check the machine.'
+            description: 'The machine is requested, or its power device reports it on. It gets no power-off. Check the machine.'
             runbook_url: 'docs/reference/reasons.md#powerunknown'
-            summary: 'The power state of machine {{ "{{" }} $labels.slot }} is unknown'
+            summary: 'Machine {{ "{{" }} $labels.slot }} does not respond'
           expr: 'max by (group, slot) (homelab_autoscaler_slot_condition{condition="PowerUnknown"}) == 1'
           for: '15m'
           labels:

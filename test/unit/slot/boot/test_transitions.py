@@ -11,14 +11,14 @@ from homelab_autoscaler.slot.boot import events
 from homelab_autoscaler.slot.boot.events import (
     Answer,
     BootFails,
-    Boots,
     CheckEnds,
+    CommandExpires,
     DeviceReports,
     GoesSilent,
-    Outlasts,
+    HoldsEnd,
+    NewBoot,
     PowerCutChanges,
     Reclaimed,
-    Released,
     Responds,
     ShutdownBegins,
     ShutdownEnds,
@@ -63,7 +63,7 @@ def power_off(seconds=0, outcome=Outcome.SENT):
     return ShutdownEnds(at(seconds), outcome), goes_silent(seconds + 40)
 
 
-UP = after(Boot(), Boots(at(-3600), "old", requester="ada"))
+UP = after(Boot(), NewBoot(at(-3600), "old", requester="ada"))
 OFF = after(UP, *power_off(-1800))
 SILENT = after(UP, goes_silent(-1800))
 RECORDS = {
@@ -90,8 +90,8 @@ EVENTS = {
     "startup-was-off": StartupAnswered(NOW, Answer.WAS_OFF, DevicePower.ON),
     "startup-accepted": StartupAnswered(NOW, Answer.ACCEPTED, DevicePower.UNKNOWN),
     "boot-fails": BootFails(NOW),
-    "boots": Boots(NOW, "new"),
-    "boots-with-command": Boots(NOW, "new", keeps_command=True),
+    "boots": NewBoot(NOW, "new"),
+    "boots-with-command": NewBoot(NOW, "new", keeps_command=True),
     "responds": Responds(NOW),
     "goes-silent": goes_silent(),
     "device-on": DeviceReports(NOW, DevicePower.ON),
@@ -105,9 +105,9 @@ EVENTS = {
     "shutdown-sent": ShutdownEnds(NOW, Outcome.SENT),
     "shutdown-already-off": ShutdownEnds(NOW, Outcome.ALREADY_OFF),
     "shutdown-confirmed": ShutdownEnds(NOW, Outcome.SENT, last_heartbeat="time", is_stopping=True),
-    "outlasts": Outlasts(NOW),
+    "outlasts": CommandExpires(NOW),
     "woken": Woken(NOW),
-    "released": Released(NOW, cancels_reclaim=True),
+    "released": HoldsEnd(NOW, cancels_reclaim=True),
     "reclaimed": Reclaimed(NOW),
     "power-cut": PowerCutChanges(NOW, was_shed=True),
 }
@@ -199,14 +199,14 @@ ORIGINS = {
     "device answered already on": ((startup(-60), ALREADY_ON), {}, Origin.OUTSIDE, ""),
     "startup was not sent": ((startup(-60), StartupNotSent(at(-50), "claim")), {}, Origin.OUTSIDE, ""),
     "machine responded to the startup": ((startup(-60), Responds(at(-30))), {}, Origin.OUTSIDE, ""),
-    "second boot in the window": ((startup(-60), Boots(at(-30), "first")), {}, Origin.OUTSIDE, ""),
+    "second boot in the window": ((startup(-60), NewBoot(at(-30), "first")), {}, Origin.OUTSIDE, ""),
     "no record": ((), {"has_no_record": True}, Origin.UNKNOWN, ""),
 }
 
 
 @pytest.mark.parametrize(("history", "fields", "origin", "woken_by"), ORIGINS.values(), ids=ORIGINS)
 def test_boot_is_the_operators_only_with_a_request_or_an_outstanding_startup(history, fields, origin, woken_by):
-    boot = after(OFF, *history, Boots(NOW, "new", **fields))
+    boot = after(OFF, *history, NewBoot(NOW, "new", **fields))
     assert (boot.id, boot.since, boot.origin, boot.woken_by) == ("new", NOW, origin, woken_by)
 
 
@@ -224,27 +224,27 @@ def test_boot_is_the_operators_only_with_a_request_or_an_outstanding_startup(his
     ids=str,
 )
 def test_outside_boot_leads_to_either_a_request_or_a_reclaim(fields, kept_since, is_reclaim_due):
-    boot = after(OFF, Boots(NOW, "new", **fields))
+    boot = after(OFF, NewBoot(NOW, "new", **fields))
     assert (boot.kept_since, boot.is_reclaim_due, boot.has_grace) == (kept_since, is_reclaim_due, True)
 
 
 def test_only_a_new_boot_changes_who_booted_the_machine():
-    boot = after(OFF, Boots(at(-60), "new", waker="bob"))
+    boot = after(OFF, NewBoot(at(-60), "new", waker="bob"))
     changed = [name for name, event in EVENTS.items() if next_record(boot, event).origin is not Origin.WAKE]
     assert changed == ["boots", "boots-with-command"]
 
 
 def test_request_after_an_outside_boot_outlasts_silence_but_not_a_release():
-    boot = after(OFF, Boots(NOW, "new"), goes_silent(60), Responds(at(120)))
+    boot = after(OFF, NewBoot(NOW, "new"), goes_silent(60), Responds(at(120)))
     assert boot.kept_since == NOW
-    released = after(boot, Released(at(180)))
+    released = after(boot, HoldsEnd(at(180)))
     assert (released.kept_since, released.has_grace) == (None, False)
 
 
 def test_outside_boot_leads_to_only_one_reclaim():
-    boot = after(OFF, Boots(NOW, "new", has_owner=True))
-    assert after(boot, Released(at(10))).is_reclaim_due
-    assert not after(boot, Released(at(10), cancels_reclaim=True)).is_reclaim_due
+    boot = after(OFF, NewBoot(NOW, "new", has_owner=True))
+    assert after(boot, HoldsEnd(at(10))).is_reclaim_due
+    assert not after(boot, HoldsEnd(at(10), cancels_reclaim=True)).is_reclaim_due
     assert not after(boot, Reclaimed(at(10)), goes_silent(60), Responds(at(120), has_owner=True)).is_reclaim_due
 
 
@@ -269,9 +269,9 @@ RESTARTS = {
 
 @pytest.mark.parametrize(("history", "fields", "restarts"), RESTARTS.values(), ids=RESTARTS)
 def test_only_an_outside_boot_soon_after_the_operators_power_off_is_another_restart(history, fields, restarts):
-    first = after(OFF, Boots(at(-1500), "first"))
+    first = after(OFF, NewBoot(at(-1500), "first"))
     assert first.restarts == 1
-    assert after(first, *history, Boots(NOW, "second", **fields)).restarts == restarts
+    assert after(first, *history, NewBoot(NOW, "second", **fields)).restarts == restarts
 
 
 @pytest.mark.parametrize("earlier", [Outcome.UNKNOWN, Outcome.SENT, Outcome.ALREADY_OFF])
@@ -286,8 +286,8 @@ def test_every_outcome_except_not_sent_may_take_effect(outcome):
 
 
 def test_new_boot_discards_the_command_unless_it_can_still_take_effect():
-    assert after(OFF, Boots(NOW, "new")).command == PowerOffCommand()
-    assert after(OFF, Boots(NOW, "new", keeps_command=True)).command == PowerOffCommand(Outcome.UNKNOWN, at=at(-1800))
+    assert after(OFF, NewBoot(NOW, "new")).command == PowerOffCommand()
+    assert after(OFF, NewBoot(NOW, "new", keeps_command=True)).command == PowerOffCommand(Outcome.UNKNOWN, at=at(-1800))
 
 
 @pytest.mark.parametrize(
@@ -298,7 +298,7 @@ def test_new_boot_discards_the_command_unless_it_can_still_take_effect():
         (power_off(outcome=Outcome.ALREADY_OFF), True),
         (power_off(outcome=Outcome.UNKNOWN), False),
         ((*power_off(), startup(60)), False),
-        ((*power_off(), Boots(at(60), "new")), False),
+        ((*power_off(), NewBoot(at(60), "new")), False),
     ],
     ids=["no shutdown", "sent", "already off", "unknown", "startup", "new boot"],
 )
@@ -332,7 +332,11 @@ def test_event_without_an_effect_causes_no_write(make):
 @pytest.mark.parametrize("seed", range(5))
 def test_record_reads_back_equal_after_any_sequence_of_events(seed):
     rng, boot, seconds = random.Random(seed), Boot(), 0
-    choices = [*EVENTS.values(), goes_silent(was_in_use=True, last_request="ada"), Boots(NOW, "other", has_owner=True)]
+    choices = [
+        *EVENTS.values(),
+        goes_silent(was_in_use=True, last_request="ada"),
+        NewBoot(NOW, "other", has_owner=True),
+    ]
     for _ in range(400):
         seconds += rng.choice((0, 1, 60, BOOT_WINDOW))
         event = replace(rng.choice(choices), at=at(seconds))
