@@ -6,7 +6,7 @@ These are not rules of the CRDs, so that an object which was stored with such an
 import re
 import socket
 from ipaddress import IPv6Address, ip_address
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, override
 from urllib.parse import urlsplit
 
 if TYPE_CHECKING:
@@ -27,6 +27,7 @@ class InvalidAddress(NamedTuple):
     value: str
     fix: str
 
+    @override
     def __str__(self) -> str:
         return f'{self.field}: "{self.value}" is invalid: {self.fix}'
 

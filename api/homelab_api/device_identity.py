@@ -11,7 +11,7 @@ import re
 import socket
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 from urllib.parse import parse_qsl, unquote, urlsplit
 
 from homelab_api.http_requests import SECRET_PLACEHOLDER
@@ -44,6 +44,7 @@ class Device:
     part: str = ""
     is_namespaced: bool = False
 
+    @override
     def __str__(self) -> str:
         return f"{self.kind} {self.address:.100}{f' ({self.part:.60})' if self.part else ''}"
 

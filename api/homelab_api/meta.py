@@ -7,7 +7,7 @@ a newer API server or CRD does not break an older manager. The CRD schema valida
 import re
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Self
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Self, override
 
 from pydantic import (
     BaseModel,
@@ -301,6 +301,7 @@ class KubeObject(KubeModel):
         """Whether the object is being deleted, that is, `metadata.deletionTimestamp` is set."""
         return self.metadata.deletion_timestamp is not None
 
+    @override
     def to_json(self) -> JsonObject:
         """Return the object as a manifest, with `apiVersion` and `kind` and without empty metadata fields."""
         body = super().to_json()

@@ -2,7 +2,7 @@
 
 import copy
 from functools import cache
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Self
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Self, override
 
 from pydantic import BaseModel, StringConstraints, ValidationError
 
@@ -47,6 +47,7 @@ class TolerantObject(KubeObject):
     )
 
     @classmethod
+    @override
     def from_json(cls, body: JsonObject) -> Self:
         """Parse an object. If it comes from the API server, drop the values that cannot be parsed.
 
@@ -129,6 +130,7 @@ class _PartialSpec(Spec):
     dropped_field: UnreadableField
 
     @property
+    @override
     def unreadable_field(self) -> UnreadableField:
         return self.dropped_field
 

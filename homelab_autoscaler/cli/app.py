@@ -7,7 +7,7 @@ import importlib.util
 import platform
 import re
 import sys
-from typing import TYPE_CHECKING, Annotated, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Annotated, Any, Final, NamedTuple, override
 
 import typer
 import tzdata
@@ -90,17 +90,20 @@ _SUGGESTIONS: Final = {
 class RootGroup(CommandGroup):
     """The top-level command group. It imports a command's module on first use."""
 
+    @override
     def list_commands(self, ctx: Any) -> list[str]:
         """Return the names of all commands."""
         del ctx
         return [*COMMANDS, *STANDALONE_COMMANDS]
 
+    @override
     def summaries(self) -> list[tuple[str, str, str]]:
         """Return the name, the heading and the summary of each command that can run here, without importing it."""
         can_run = {"demo": importlib.util.find_spec("homelab_simulation"), "agent": sys.platform == "linux"}
         entries = (COMMANDS | STANDALONE_COMMANDS).items()
         return [(name, entry.heading, entry.summary) for name, entry in entries if can_run.get(name, True)]
 
+    @override
     def get_command(self, ctx: Any, cmd_name: str) -> Any:
         """Import and return the named command, or None if it does not exist."""
         del ctx
@@ -116,6 +119,7 @@ class RootGroup(CommandGroup):
         command.name = cmd_name
         return command
 
+    @override
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         """Parse the arguments. Like kubectl, accept `help COMMAND`, `-n=NAMESPACE` and `-o=FORMAT`."""
         if args[:1] == ["help"]:
@@ -124,6 +128,7 @@ class RootGroup(CommandGroup):
         own = [re.sub(r"^(-[no])=(?=.)", r"\1", argument) for argument in args[:end]]
         return super().parse_args(ctx, [*own, *args[end:]])
 
+    @override
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
         """Return the command that the arguments name, or fail with a suggestion."""
         name = args[0]
@@ -133,6 +138,7 @@ class RootGroup(CommandGroup):
             ctx.fail(f'Unknown command "{name}". {hint}'.strip())
         return super().resolve_command(ctx, args)
 
+    @override
     def shell_complete(self, ctx: Any, incomplete: str) -> Any:
         """Complete the name of a command without importing any of them."""
         del ctx
@@ -156,6 +162,7 @@ class App(typer.Typer):
             **options,
         )
 
+    @override
     def command[F: Callable[..., Any]](self, name: str | None = None, **options: Any) -> Callable[[F], F]:
         """Return a decorator that registers a function as a command."""
         return super().command(name, **{"cls": LeafCommand, **options})

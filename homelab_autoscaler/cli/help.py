@@ -13,7 +13,7 @@ import inspect
 import re
 import textwrap
 from difflib import get_close_matches
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, override
 
 from typer.core import TyperCommand, TyperGroup
 
@@ -97,12 +97,14 @@ def _without_python_types(flag: str) -> str:
 class LeafCommand(TyperCommand):
     """A command without subcommands, with kubectl-style help."""
 
+    @override
     def collect_usage_pieces(self, ctx: Any) -> list[str]:
         """Return the words of the usage line after the command's name."""
         del ctx
         arguments = [argument_name(entry) for entry in self.params if entry.param_type_name == "argument"]
         return [*arguments, "[flags]"]
 
+    @override
     def format_help(self, ctx: Any, formatter: Any) -> None:
         """Write the help."""
         _write_help(self, ctx, formatter)
@@ -111,10 +113,12 @@ class LeafCommand(TyperCommand):
 class WrapperCommand(LeafCommand):
     """A command that passes the arguments after `--` to its parameter `command`."""
 
+    @override
     def collect_usage_pieces(self, ctx: Any) -> list[str]:
         """Return the words of the usage line after the command's name."""
         return [*super().collect_usage_pieces(ctx), "-- COMMAND [ARG]..."]
 
+    @override
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         """Parse the arguments before `--`."""
         if "--" not in args:
@@ -128,6 +132,7 @@ class WrapperCommand(LeafCommand):
 class CommandGroup(TyperGroup):
     """A command group with kubectl-style help. It accepts the cluster flags before the command's name."""
 
+    @override
     def collect_usage_pieces(self, ctx: Any) -> list[str]:
         """Return the words of the usage line after the group's name."""
         del ctx
@@ -141,10 +146,12 @@ class CommandGroup(TyperGroup):
             if not command.hidden
         ]
 
+    @override
     def format_help(self, ctx: Any, formatter: Any) -> None:
         """Write the help."""
         _write_help(self, ctx, formatter)
 
+    @override
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         """Parse the arguments, after moving leading cluster flags behind the command's name."""
         end = 0

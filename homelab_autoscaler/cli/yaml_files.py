@@ -6,7 +6,7 @@ import sys
 import textwrap
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, override
 
 import yaml
 
@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 class _Loader(yaml.SafeLoader):
     """A YAML loader that reads timestamps, `=` and values such as `10:20:30` as strings, as kubectl does."""
 
+    @override
     def resolve(self, kind: Any, value: Any, implicit: Any) -> str:
         tag: str = super().resolve(kind, value, implicit)
         is_string = kind is yaml.ScalarNode and (":" in value or tag.endswith((":timestamp", ":value")))
@@ -61,6 +62,7 @@ def _list_items(document: Any) -> Iterable[Any]:
 class _Dumper(yaml.SafeDumper):
     """A YAML dumper for kubectl. It repeats shared values instead of using anchors."""
 
+    @override
     def ignore_aliases(self, data: object) -> bool:
         del data
         return True

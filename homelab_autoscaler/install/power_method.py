@@ -5,7 +5,7 @@ Everything here is derived from the driver catalog and the drivers' models, so a
 
 from dataclasses import dataclass
 from functools import cache
-from typing import TYPE_CHECKING, Final, Literal
+from typing import TYPE_CHECKING, Final, Literal, override
 
 from pydantic.alias_generators import to_pascal, to_snake
 
@@ -84,6 +84,7 @@ class PowerMethod:
             )
         return cls(on, off)
 
+    @override
     def __str__(self) -> str:
         return self.on if self.on == self.off != "ssh" else f"{self.on}+{self.off}"
 

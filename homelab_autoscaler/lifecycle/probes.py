@@ -249,7 +249,7 @@ def _record_answer(deps: Dependencies, snapshot: SlotSnapshot, record: ProbeReco
 def _boot_changes(
     snapshot: SlotSnapshot, probe: ProbeRecord, result: PowerResult, power: PowerAction | None
 ) -> dict[str, str | None]:
-    """Return the change that stores the device's answer, unless the probe began before the machine went silent."""
+    """Return the change that stores the device's answer, unless the probe began before the silence."""
     boot, now = snapshot.boot, snapshot.now.replace(microsecond=0)
     needed_since = boot.device_at or boot.silent_since
     if result.activity is not None or result.mac_address or (needed_since and (probe.started_at or now) < needed_since):

@@ -7,7 +7,7 @@ response does not count twice. Operations that finished before this process star
 from dataclasses import dataclass
 from enum import StrEnum
 from itertools import product
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from prometheus_client import Counter, Histogram
 from prometheus_client.registry import Collector
@@ -146,6 +146,7 @@ class ActivityMetrics(Collector):
             for label_values in combinations:
                 metric.remove(pool, *label_values)
 
+    @override
     def collect(self) -> Iterator[Metric]:
         """Yield the metrics without their `_created` samples, which would double the number of series."""
         for metric in self.series:

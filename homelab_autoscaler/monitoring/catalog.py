@@ -2,7 +2,7 @@
 
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, override
 
 from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
@@ -47,6 +47,7 @@ class _RecordingRegistry(CollectorRegistry):
         self.collectors: list[Collector] = []
         super().__init__()
 
+    @override
     def register(self, collector: Collector) -> None:
         self.collectors.append(collector)
 

@@ -7,7 +7,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from itertools import product
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, override
 
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 from prometheus_client.registry import Collector
@@ -100,6 +100,7 @@ class FleetCollector(Collector):
     def __init__(self, read: Callable[[], FleetSnapshot]) -> None:
         self._read = read
 
+    @override
     def collect(self) -> Iterator[Metric]:
         """Yield one metric family at a time, so that the samples of a large fleet are never all in memory."""
         fleet = self._read()

@@ -9,7 +9,7 @@
 """
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from homelab_autoscaler.power.driver import (
     CommandRejectedError,
@@ -55,6 +55,7 @@ class RelaySwitcher(PowerSwitcher):
     _meter_error: PowerError | None = None
     """Why the last read of the meter failed."""
 
+    @override
     def read_state(self, policy: ForceOffPolicy) -> DeviceState:
         """Return OFF if the relay is off. Otherwise use the meter, or return UNKNOWN without a recent value."""
         self._policy = policy
@@ -78,6 +79,7 @@ class RelaySwitcher(PowerSwitcher):
                 return
             self._pause()
 
+    @override
     def power_on(self, policy: ForceOffPolicy) -> str:
         """Turn the relay on. If it is already on but the machine is off, cycle the power."""
         self._policy, self._is_starting = policy, True
@@ -108,6 +110,7 @@ class RelaySwitcher(PowerSwitcher):
             return message
         return self._wait_for_boot(switched_at)
 
+    @override
     def power_off(self, policy: ForceOffPolicy) -> str:
         """Turn the relay off as soon as the evidence allows it."""
         self._policy = policy
@@ -118,12 +121,15 @@ class RelaySwitcher(PowerSwitcher):
             self._require_no_load()
         return message
 
+    @override
     def _observe(self, state: DeviceState) -> None:
         """Ignore the relay's state, which is not that of the machine."""
 
+    @override
     def _removes_power(self, command: Callable[[], None]) -> bool:
         return command != self._driver.power_on
 
+    @override
     def _require_evidence(self) -> None:
         reserve = POWER_CYCLE_PAUSE + 2 * _SWITCH_TIME if self._is_starting else 0
         read_meter = self._read_meter_and_raise_if_running if self._is_starting else self._read_meter

@@ -12,7 +12,7 @@ import socket
 import ssl
 import time
 from http.client import HTTPResponse, RemoteDisconnected
-from typing import Any, Final
+from typing import Any, Final, override
 from xml.etree import ElementTree as ET
 
 MAX_REPLY_BYTES: Final = 256 * 1024
@@ -42,9 +42,11 @@ class _LimitedReader(io.RawIOBase):
         self._deadline = time.monotonic() + (connection.gettimeout() or 0)  # For the whole response.
         self.bytes_left = _MAX_HEADER_BYTES
 
+    @override
     def readable(self) -> bool:
         return True
 
+    @override
     def readinto(self, buffer: Any) -> int:
         seconds_left = self._deadline - time.monotonic()
         if seconds_left <= 0:
@@ -60,6 +62,7 @@ class _LimitedReader(io.RawIOBase):
         self.bytes_left -= count
         return count
 
+    @override
     def close(self) -> None:
         self._stream.close()
         super().close()
@@ -74,6 +77,7 @@ class LimitedResponse(HTTPResponse):
         self._reader = _LimitedReader(sock)
         self.fp = io.BufferedReader(self._reader)
 
+    @override
     def begin(self) -> None:
         """Read the status line and the headers."""
         super().begin()

@@ -2,7 +2,7 @@
 
 import threading
 from contextlib import nullcontext
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, override
 
 import grpc
 from google.protobuf.message import DecodeError
@@ -53,6 +53,7 @@ class _LargeRequestLock(grpc.ServerInterceptor):
     def __init__(self) -> None:
         self._lock = threading.Lock()
 
+    @override
     def intercept_service(
         self,
         continuation: Callable[[grpc.HandlerCallDetails], grpc.RpcMethodHandler[Any, Any] | None],

@@ -7,7 +7,7 @@ used for all waits and durations inside the process.
 import threading
 import time
 from datetime import UTC, datetime
-from typing import Protocol
+from typing import Protocol, override
 
 
 class Latch(Protocol):
@@ -44,12 +44,14 @@ class Clock(Protocol):
 class SystemClock(Clock):
     """The clocks of the operating system."""
 
+    @override
     def now(self) -> datetime:
         """Return the system time in UTC."""
         return datetime.now(UTC)
 
     monotonic = staticmethod(time.monotonic)
 
+    @override
     def wait(self, condition: threading.Condition, timeout: float | None) -> bool:
         """Wait on a locked condition. Return False on timeout."""
         if timeout is not None and timeout <= 0:
@@ -57,6 +59,7 @@ class SystemClock(Clock):
         # A time in an object can be thousands of years ahead, which is more than a lock accepts.
         return condition.wait(None if timeout is None or timeout > threading.TIMEOUT_MAX else timeout)
 
+    @override
     def sleep(self, seconds: float, stop: Latch | None = None) -> bool:
         """Sleep for `seconds` or until `stop` is set. Return True if `stop` ended the sleep."""
         if stop is not None:

@@ -20,7 +20,7 @@ classes: admission denials, which can have any code, failed JSON patch tests, an
 """
 
 import re
-from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, override
 
 import orjson
 
@@ -83,6 +83,7 @@ class ApiError(Exception):
         self.details: JsonObject = details or {}
         self.retry_after = retry_after
 
+    @override
     def __str__(self) -> str:
         return f"{self.message} ({self.reason}, {self.status})" if self.status else self.message
 
@@ -122,6 +123,7 @@ class BadRequestError(ApiError):
     default_reason = "BadRequest"
 
     @property
+    @override
     def refused(self) -> bool:
         """Always True."""
         return True
@@ -139,6 +141,7 @@ class ForbiddenError(ApiError):
     default_reason = "Forbidden"
 
     @property
+    @override
     def refused(self) -> bool:
         """Always True."""
         return True
@@ -164,6 +167,7 @@ class KindNotServedError(ApiError):
     default_reason = "NotFound"
 
     @property
+    @override
     def refused(self) -> bool:
         """Always True."""
         return True
@@ -193,6 +197,7 @@ class InvalidError(ApiError):
     default_reason = "Invalid"
 
     @property
+    @override
     def refused(self) -> bool:
         """Always True."""
         return True
@@ -205,6 +210,7 @@ class PatchTestError(InvalidError):
     """
 
     @property
+    @override
     def refused(self) -> bool:
         """Always False."""
         return False
@@ -233,6 +239,7 @@ class TooLargeError(ApiError):
     default_reason = "ObjectTooLarge"
 
     @property
+    @override
     def refused(self) -> bool:
         """Always True."""
         return True

@@ -1,7 +1,7 @@
 """Prometheus metrics with the names that controller-runtime and client-go use, so existing dashboards work."""
 
 import math
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, override
 
 from prometheus_client import (
     CollectorRegistry,
@@ -186,6 +186,7 @@ class _InformerCollector(Collector):
     def __init__(self) -> None:
         self.cache: Cache | None = None
 
+    @override
     def collect(self) -> Iterable[Metric]:
         labels = ["name", "group", "version", "resource"]
         queued = GaugeMetricFamily("informer_queued_items", "Events not yet delivered to handlers", labels=labels)

@@ -8,7 +8,7 @@ The operator therefore uses the server's time whenever it reads or writes timest
 import threading
 from datetime import datetime, timedelta
 from email.utils import parsedate_to_datetime
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, override
 
 from homelab_api.meta import MAX_SCALAR_LENGTH
 from homelab_autoscaler.runtime.clock import Clock, SystemClock
@@ -100,19 +100,23 @@ class ServerClock(Clock):
         """
         self._listeners.append(listener)
 
+    @override
     def now(self) -> datetime:
         """Return the estimated time of the API server."""
         wall, monotonic = self._anchor
         return wall + timedelta(seconds=self._base.monotonic() - monotonic)
 
+    @override
     def monotonic(self) -> float:
         """Return the local monotonic time."""
         return self._base.monotonic()
 
+    @override
     def wait(self, condition: threading.Condition, timeout: float | None) -> bool:
         """Wait on a locked condition. Return False on timeout."""
         return self._base.wait(condition, timeout)
 
+    @override
     def sleep(self, seconds: float, stop: Latch | None = None) -> bool:
         """Sleep for `seconds` or until `stop` is set. Return True if `stop` ended the sleep."""
         return self._base.sleep(seconds, stop)

@@ -5,7 +5,7 @@ ScheduledMachine can be claimed at any time.
 """
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.fivespot.v1beta1 import Mode
@@ -115,11 +115,13 @@ class SlotSchedules(ScheduleLookup):
             return False
         return self._states.get(schedule, now).is_open
 
+    @override
     def drain_timeout(self, schedules: Iterable[ScheduledMachine]) -> timedelta | None:
         """Return the timeout of a drain that the slot's schedule has caused, or None if it has no schedule."""
         schedule = effective_schedule(schedules)
         return drain_timeout(schedule) if schedule else None
 
+    @override
     def why_closed(self, snapshot: SlotSnapshot) -> str:
         """Return why the schedule forbids other use of the machine now, or "". An invalid schedule ends no claim."""
         schedule, claim = effective_schedule(snapshot.schedules), snapshot.live_claim

@@ -7,7 +7,7 @@ reported before the machine is created. The `parser` module validates the schedu
 import re
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from homelab_api import reserved_keys
 from homelab_api.conditions import sanitize_message
@@ -60,6 +60,7 @@ class FieldError:
         quoted = f'"{sanitize_message(self.value, _MAX_QUOTED_LENGTH)}"' if self.value else "an empty value"
         return f"{quoted} {self.problem}: {self.fix}"
 
+    @override
     def __str__(self) -> str:
         """Return the field path and the message."""
         return f"{self.field}: {self.message}"

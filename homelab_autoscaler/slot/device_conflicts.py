@@ -9,7 +9,7 @@ import hashlib
 from collections import defaultdict
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from homelab_api import names
 from homelab_api.driver_catalog import DRIVERS
@@ -75,6 +75,7 @@ class DeviceConflict:
             return fix
         return f"{fix}. An administrator can find the other slot with `homelab-autoscaler doctor -A`"
 
+    @override
     def __str__(self) -> str:
         return f"{self.path}: {self.problem}. {self.fix}"
 

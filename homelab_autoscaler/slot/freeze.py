@@ -10,7 +10,7 @@ is also frozen while its Group has a setting that only a newer version of the op
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from enum import StrEnum
-from typing import TYPE_CHECKING, Any, Final, Self
+from typing import TYPE_CHECKING, Any, Final, Self, override
 
 from homelab_api import names
 from homelab_api.conditions import sanitize_message
@@ -68,11 +68,13 @@ class Freeze(Record):
     """The user's explanation."""
 
     @classmethod
+    @override
     def read(cls, obj: KubeObject | None) -> Self | None:
         """A value without a valid end time freezes the pool until it is corrected or removed."""
         return cls() if obj is not None and cls.is_damaged(obj) else super().read(obj)
 
     @classmethod
+    @override
     def decode(cls, text: str) -> Any:
         """Also accept the short form, which is only the end time."""
         return {"until": text} if annotation_values.read_time(text) else super().decode(text)

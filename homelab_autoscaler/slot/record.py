@@ -11,7 +11,7 @@ import pkgutil
 from datetime import datetime, timedelta
 from functools import cache, lru_cache
 from importlib import import_module
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Self
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Self, override
 
 import orjson
 from pydantic import BeforeValidator, ConfigDict, PlainSerializer, StrictBool, TypeAdapter, ValidationError
@@ -159,6 +159,7 @@ class RecordWithDefaults(Record):
     """A record whose fields all have defaults, which also apply if the annotation is absent or damaged."""
 
     @classmethod
+    @override
     def read(cls, obj: KubeObject | None) -> Self:
         """Return the object's record, or an empty one."""
         return super().read(obj) or cls()

@@ -12,7 +12,7 @@ import zlib
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from enum import StrEnum
-from typing import TYPE_CHECKING, Final, NamedTuple, Self
+from typing import TYPE_CHECKING, Final, NamedTuple, Self, override
 
 import orjson
 
@@ -228,6 +228,7 @@ class RememberedNode(Record):
             missing=_limit_features(self.missing),
         )
 
+    @override
     def sanitized(self) -> Self:
         """Return a copy without the entries that are invalid or that another component manages."""
         taints = {

@@ -6,7 +6,7 @@ They are in an annotation, because GitOps tools would revert a field of the spec
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from enum import StrEnum
-from typing import TYPE_CHECKING, Annotated, Final
+from typing import TYPE_CHECKING, Annotated, Final, override
 
 from pydantic import Field
 
@@ -137,6 +137,7 @@ class StoredRequests(RecordWithDefaults):
     """The UID of the latest claim when a user made a request. The claim after it has no backoff, and is attempt 1."""
 
     @classmethod
+    @override
     def fix(cls, obj: KubeObject) -> str:
         """Advise against a removal, which would end the mode *off*."""
         return f"To replace it, set the mode again: {_mode_commands(obj.name)}"
@@ -171,6 +172,7 @@ class StoredRequests(RecordWithDefaults):
         scripts = dict(ended[: max(0, MAX_SCRIPTS - len(self.scripts))]) | self.scripts
         return replace(self, on=self.on or on, off=self.off or off, scripts=scripts)
 
+    @override
     def changes_to(self, obj: KubeObject) -> dict[str, str | None]:
         """Return the annotation change that stores this record. An equal one is left as a user has formatted it."""
         is_stored = self == self.read(obj) and not self.unknown_keys(obj)

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass, fields
 from datetime import datetime
-from typing import Annotated, Any, Final, Literal, NamedTuple
+from typing import Annotated, Any, Final, Literal, NamedTuple, override
 
 from pydantic import Field
 from pydantic.json_schema import GenerateJsonSchema
@@ -112,6 +112,7 @@ def schema() -> dict[str, Any]:
 class SchemaWithoutTitles(GenerateJsonSchema):
     """Generates a JSON Schema whose fields have no titles."""
 
+    @override
     def field_title_should_be_set(self, schema: object) -> bool:
         """Return False, because a title would only repeat the field name."""
         del schema

@@ -11,7 +11,7 @@ from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Awaitable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NoReturn, Self
+from typing import TYPE_CHECKING, Any, NoReturn, Self, override
 
 import aiohttp
 import orjson
@@ -254,6 +254,7 @@ class HttpClient(ApiClient):
             self._session = aiohttp.ClientSession(connector=connector, headers=self._headers, timeout=timeout)
         return self._session
 
+    @override
     async def request(
         self,
         method: str,
@@ -289,6 +290,7 @@ class HttpClient(ApiClient):
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             raise ConnectionLostError(f"{method} {path}: {error!r}") from error
 
+    @override
     async def _stream(self, path: str, query: Query) -> AsyncIterator[bytes]:
         parameters = [(key, value) for key, values in encode_query(query).items() for value in values]
         headers = {"Accept": "application/json", "User-Agent": "kube-sandbox/1"}

@@ -8,7 +8,7 @@ import sys
 import threading
 from contextlib import suppress
 from socketserver import StreamRequestHandler, ThreadingTCPServer
-from typing import Self
+from typing import Self, override
 
 
 class SimulatedNutServer:
@@ -25,6 +25,7 @@ class SimulatedNutServer:
         answer = self._answer
 
         class Handler(StreamRequestHandler):
+            @override
             def handle(self) -> None:
                 with suppress(ConnectionError):
                     for line in self.rfile:

@@ -6,7 +6,7 @@ See docs/integrations/schedule-providers.md.
 
 from datetime import datetime, timedelta
 from enum import StrEnum
-from typing import Annotated, ClassVar, Final
+from typing import Annotated, ClassVar, Final, override
 
 from pydantic import Field, ValidationError
 
@@ -68,6 +68,7 @@ class TimeBasedSpotScheduleStatus(ScheduleProviderStatus):
     """When `active` changes next."""
 
     @property
+    @override
     def expires_at(self) -> datetime | None:
         """The time of the next change."""
         return self.next_transition_time
@@ -138,6 +139,7 @@ class PrometheusSpotScheduleStatus(ScheduleProviderStatus):
     """After this time, ScheduledMachines wait for a new result, for example when the operator has been down."""
 
     @property
+    @override
     def expires_at(self) -> datetime | None:
         """The end of the result's validity."""
         return self.valid_until
@@ -156,6 +158,7 @@ class PrometheusSpotSchedule(TolerantObject):
     """The result of the query."""
 
     @classmethod
+    @override
     def _placeholders(cls, metadata: JsonObject, status: JsonObject) -> JsonObject:
         del metadata, status
         return {"query": "", "activeWhen": Direction.ABOVE, "threshold": "0"}

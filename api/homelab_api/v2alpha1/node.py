@@ -4,7 +4,7 @@ A slot has no field for the desired power state. The machine stays on while an a
 """
 
 import re
-from typing import Annotated, ClassVar, Final
+from typing import Annotated, ClassVar, Final, override
 
 from pydantic import Field, model_validator
 
@@ -217,6 +217,7 @@ class SlotSpec(Spec):
         return self.power.timeout_for(self.power.shutdown) if self.power is not None else DEFAULT_TIMEOUT
 
     @property
+    @override
     def unsupported_reason(self) -> str:
         """A message naming the setting or driver that needs a newer version of the operator, or "" if there is none."""
         if self.unreadable_field:

@@ -1,7 +1,7 @@
 """NodeClaim: a request for one machine to be on. See docs/design/claims.md."""
 
 from datetime import timedelta
-from typing import Annotated, ClassVar, Final
+from typing import Annotated, ClassVar, Final, override
 
 from pydantic import Field
 
@@ -178,6 +178,7 @@ class NodeClaim(TolerantObject):
     """Progress and result of the request."""
 
     @classmethod
+    @override
     def _replace_unknown_values(cls, spec: JsonObject, status: JsonObject) -> dict[str, object]:
         """Replace an unknown `call` or phase with a safe value, in place. Return the original values by path.
 
@@ -195,6 +196,7 @@ class NodeClaim(TolerantObject):
         return replaced
 
     @classmethod
+    @override
     def _placeholders(cls, metadata: JsonObject, status: JsonObject) -> JsonObject:
         """Treat the claim as Manual. Without a `slotRef`, it blocks the slot that its label names."""
         del status

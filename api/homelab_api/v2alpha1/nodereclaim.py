@@ -3,7 +3,7 @@
 The operator does not power a machine on or off while a NodeReclaim exists for its slot. See docs/design/reclaim.md.
 """
 
-from typing import Annotated, ClassVar
+from typing import Annotated, ClassVar, override
 
 from pydantic import Field
 
@@ -68,6 +68,7 @@ class NodeReclaim(TolerantObject):
     """Progress of the reclaim."""
 
     @classmethod
+    @override
     def _placeholders(cls, metadata: JsonObject, status: JsonObject) -> JsonObject:
         del status
         return {"slotRef": {"name": metadata.get("name")}}

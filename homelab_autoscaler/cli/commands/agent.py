@@ -11,7 +11,7 @@ import signal
 import sys
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from homelab_autoscaler.cli.program import as_invoked, program_name
 
@@ -193,6 +193,7 @@ def _usage_error(text: str) -> int:
 class _JsonFormatter(logging.Formatter):
     """Formats records like the operator's JSON logs, so that one log query covers both."""
 
+    @override
     def format(self, record: logging.LogRecord) -> str:
         line = {
             "event": record.getMessage(),

@@ -5,7 +5,7 @@ import sys
 from contextlib import AbstractContextManager, redirect_stdout
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, override
 
 import typer
 import yaml
@@ -168,6 +168,7 @@ class _Assignment:
             )
         return cls(flag, node, known_scope, name, value if flag == "--set" else read_secret_file(value, target))
 
+    @override
     def __str__(self) -> str:
         return f"{self.flag} {f'{self.node}:' if self.node else ''}{self.scope}.{self.name}"
 

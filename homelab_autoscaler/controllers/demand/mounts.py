@@ -1,6 +1,6 @@
 """Provides the mounts of a machine's shares to the shutdown guards."""
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, override
 
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.demand.machine_needs import MachineNeeds
@@ -23,11 +23,13 @@ class WatchedMounts(Mounts):
         self._workloads = workloads
         self._nodes: dict[str, set[str]] = {}
 
+    @override
     def pods(self, slot: Node, /, *, uncached: bool) -> Sequence[str] | None:
         """Read the pods from the cache or from the API server."""
         pods = self._find_pods(slot, uncached=uncached)
         return None if pods is None else [pod.key for pod in pods]
 
+    @override
     def nodes(self, slot: Node, /) -> Sequence[str]:
         """Return the remembered nodes, or all nodes while the pods are unknown.
 

@@ -6,7 +6,7 @@ See docs/integrations/schedule-providers.md.
 
 from abc import ABC, abstractmethod
 from datetime import timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from homelab_api.meta import format_time
 from homelab_api.spotschedules.v1alpha1 import PrometheusSpotSchedule, ScheduleProviderReason, TimeBasedSpotSchedule
@@ -104,6 +104,7 @@ class TimeBasedReconciler(_ShippedReconciler[TimeBasedSpotSchedule]):
         self._replaced_at: dict[str, datetime] = {}
         """When the operator last replaced 5-Spot's status, by UID. It needs no lock, because there is one worker."""
 
+    @override
     def _update(self, schedule: TimeBasedSpotSchedule, now: datetime) -> datetime | None:
         self._replaced_at = {uid: at for uid, at in self._replaced_at.items() if at <= now < at + _CONFLICT_RETRY}
         ready = ready_condition(schedule)
@@ -141,9 +142,11 @@ class PrometheusReconciler(_ShippedReconciler[PrometheusSpotSchedule]):
         super().__init__(deps, five_spot)
         self._server = server
 
+    @override
     def _is_responsible_for(self, schedule: PrometheusSpotSchedule, /) -> bool:
         return self._deps.options.prometheus_servers.get(schedule.spec.server) is self._server
 
+    @override
     def _update(self, schedule: PrometheusSpotSchedule, now: datetime) -> datetime | None:
         spec, status = schedule.spec, schedule.status
         interval = max(spec.interval, _MIN_INTERVAL)

@@ -1,6 +1,6 @@
 """Summaries of the kinds of Dynamic Resource Allocation (DRA) that are small enough to cache. They are read-only."""
 
-from typing import TYPE_CHECKING, Final, NamedTuple, Self, final
+from typing import TYPE_CHECKING, Final, NamedTuple, Self, final, override
 
 from homelab_api.core.devices import DeviceClass, ResourceClaim, ResourceClaimTemplate, ResourceSlice
 from homelab_api.partial import from_stored_json
@@ -34,6 +34,7 @@ class SliceSummary(Summary):
     shared_with: tuple[Term, ...] = ()
 
     @classmethod
+    @override
     def from_json(cls, body: JsonObject) -> Self:
         """Summarize a manifest."""
         obj = from_stored_json(ResourceSlice, body)
@@ -57,6 +58,7 @@ class DeviceClassSummary(Summary):
     drivers: Drivers = None
 
     @classmethod
+    @override
     def from_json(cls, body: JsonObject) -> Self:
         """Summarize a manifest."""
         obj = from_stored_json(DeviceClass, body)
@@ -83,6 +85,7 @@ class ResourceClaimSummary(DeviceRequests):
     resource = manifest.resource
 
     @classmethod
+    @override
     def from_json(cls, body: JsonObject) -> Self:
         """Summarize a manifest."""
         obj = from_stored_json(ResourceClaim, body)
@@ -102,6 +105,7 @@ class ClaimTemplateSummary(DeviceRequests):
     resource = manifest.resource
 
     @classmethod
+    @override
     def from_json(cls, body: JsonObject) -> Self:
         """Summarize a manifest."""
         obj = from_stored_json(ResourceClaimTemplate, body)

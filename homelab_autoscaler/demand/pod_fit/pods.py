@@ -8,7 +8,7 @@ import hashlib
 import sys
 from datetime import datetime
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, Self, final
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, Self, final, override
 
 from homelab_api import names
 from homelab_api.core.pod import pvc_names
@@ -116,6 +116,7 @@ class Summary(KubeObject):
     manifest: ClassVar[type[KubeObject]]
 
     @classmethod
+    @override
     def manifest_model(cls) -> type[KubeObject]:
         """Return the model of the JSON that `from_json` reads."""
         return cls.manifest
@@ -135,6 +136,7 @@ class PodSummary(_WithNeeds):
     state: PodState = PodState()
 
     @classmethod
+    @override
     def from_json(cls, body: JsonObject) -> Self:
         """Summarize a Pod manifest."""
         pod = from_stored_json(PodManifest, body)
@@ -183,6 +185,7 @@ class DaemonSetSummary(_WithNeeds):
     state: DaemonSetState = DaemonSetState()
 
     @classmethod
+    @override
     def from_json(cls, body: JsonObject) -> Self:
         """Summarize a DaemonSet manifest."""
         daemon_set = from_stored_json(DaemonSetManifest, body)

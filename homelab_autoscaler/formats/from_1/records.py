@@ -1,7 +1,7 @@
 """The slot annotations that exist only in format 1, with the keys that the conversion reads."""
 
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Final, Literal, Self
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Final, Literal, Self, override
 
 from pydantic import AwareDatetime, BaseModel, ConfigDict, PlainSerializer, Strict, StrictBool
 from pydantic.alias_generators import to_camel
@@ -69,6 +69,7 @@ class KeepOff(OldRecord):
     by: str = ""
 
     @classmethod
+    @override
     def parse(cls, text: str) -> Self:
         """Also accept the short forms."""
         if text == "true":

@@ -159,7 +159,7 @@ class GuardInput:
         operator: What only the running operator knows.
         claim_uid: The UID of the claim that the operation is for, or "" for the shutdown of an unclaimed machine.
         job: The operation's Job, or None if it has none yet. It has not begun its power command.
-        is_repeat: The operation only repeats a startup for the live claim, in a wake Job.
+        is_repeat: The operation only repeats a startup for the active claim, in a wake Job.
     """
 
     operation: Operation

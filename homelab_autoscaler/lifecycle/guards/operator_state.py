@@ -2,7 +2,7 @@
 
 from copy import copy
 from dataclasses import replace
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Protocol, override
 
 from homelab_api import names
 from homelab_api.core import Job
@@ -84,6 +84,7 @@ class RunningOperatorState(OperatorState):
         state.uncached = True
         return state
 
+    @override
     def pool_snapshots(self, group: Group, /) -> Sequence[SlotSnapshot]:
         """Read the snapshots from the cache. Only their claims are ever read from the API server."""
         deps = self._deps
@@ -97,20 +98,24 @@ class RunningOperatorState(OperatorState):
             for snapshot in snapshots
         ]
 
+    @override
     def is_node_empty(self, node_name: str, /) -> bool:
         """List the node's pods on the API server."""
         return is_node_empty(self._deps.client, node_name)
 
+    @override
     def pool_claims(self, slot: Node, /) -> Sequence[NodeClaim]:
         """Read the pool's claims from the cache."""
         cached = self._deps.cached
         return pool_claims(node_slots(cached.slots_of_pool(slot.namespace, slot.group)), cached.claims)
 
+    @override
     def node_snapshot(self, node_name: str, /) -> SlotSnapshot | None:
         """Read the snapshot from the cache."""
         slot = self._deps.cached.oldest_slot_for_node(node_name)
         return self._deps.snapshots.read(slot.namespace, slot.name) if slot else None
 
+    @override
     def contested_device(self, slot: Node, operation: Operation, /) -> DeviceConflict | FormerConflict | None:
         """Compare the slot's devices with those of all other slots.
 
@@ -131,18 +136,22 @@ class RunningOperatorState(OperatorState):
                 return conflict
         return find_former_conflict(slot) if operation is Operation.SHUTDOWN_NODE else None
 
+    @override
     def has_checked_ups(self, group: Group, /) -> bool:
         """Look up what the UPS controller has done."""
         return (group.namespace, group.name) in self.checked_ups
 
+    @override
     def other_controller(self, now: datetime, /) -> str | None:
         """Read that controller's Lease."""
         return self._previous_controller.describe_active_controller(now)
 
+    @override
     def lock_conflict(self, slot: Node, /) -> LockHeldError | None:
         """Compare the lock with this process's identity and Lease."""
         return self._deps.locks.conflict(slot)
 
+    @override
     def circuit_wait(self, snapshot: SlotSnapshot, /) -> Condition | None:
         """Count the boots on the slot's circuit."""
         deps, cached, namespace = self._deps, self._deps.cached, self._namespace
@@ -156,10 +165,12 @@ class RunningOperatorState(OperatorState):
         claims, slots = deps.client.list(NodeClaim, namespace).items, deps.client.list(Node, namespace).items
         return find_circuit_wait(snapshot, deps.settings, jobs, claims, slots)
 
+    @override
     def has_current_heartbeat(self, node_name: str, /) -> bool:
         """Read the kubelet's Lease, but only for the last check before a command."""
         return not self.uncached or self._deps.heartbeats.is_current(node_name)
 
+    @override
     def cooldown_until(self, job: Job, now: datetime, /) -> datetime | None:
         """Look up the cached Jobs that used the same devices."""
         return self._cooldown.available_at(job, now)

@@ -370,8 +370,29 @@ class SlotObjects:
 
     @property
     def has_owner(self) -> bool:
-        """Whether the machine is reclaimable, or was when it was powered on manually or went silent."""
+        """Whether the machine is reclaimable, or was when it was powered on manually or stopped responding."""
         return self.is_reclaimable or (self.boot.has_owner and (self.boot.is_outside or not self.is_running))
+
+    @property
+    def lacks_check(self) -> bool:
+        """Whether the machine can be powered off, but has no activity check."""
+        spec = self.slot.spec
+        return spec.has_shutdown and spec.activity_check is None and not spec.unsupported_reason
+
+    @property
+    def is_left_to_owner(self) -> bool:
+        """Whether the machine is only drained, because nothing can tell whether its owner is using it."""
+        if not self.has_owner or not self.lacks_check or self.boot.is_reclaim_due:
+            return False
+        return not (self.is_tested_off or self.is_forced_off or self._is_off_meant_for_this_boot())
+
+    def _is_off_meant_for_this_boot(self) -> bool:
+        """Return whether the mode is *off*, unless the owner has booted the machine since and has not returned it."""
+        boot, off = self.boot, self.keep_off
+        if off is None:
+            return False
+        orders = filter(None, (off.set_at, return_grace_end(self.slot)))
+        return not boot.is_outside or any(at >= (boot.began_at or at) for at in orders)
 
     @cached_property
     def reclaim_request(self) -> ReclaimRequest | None:

@@ -22,7 +22,6 @@ from homelab_autoscaler.claim.transitions import STARTUP_FAILURES
 from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start
 from homelab_autoscaler.lifecycle.observation.forced_silence import forced_shutdown_at
 from homelab_autoscaler.lifecycle.observation.slot_objects import SlotObjects
-from homelab_autoscaler.lifecycle.rules.left_on import owner_without_check
 from homelab_autoscaler.phase import ClaimInput, Input, Operation, has_duplicate_claims
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.slot.boot.evidence import Evidence, find_evidence
@@ -250,7 +249,7 @@ class SlotSnapshot(SlotObjects):
         counted_on_slot = record.last_attempt_job_name == record.job_name
         counted_on_claim = any(claim.status.shutdown_job_name == record.job_name for claim in self.claims)
         claim_is_gone = bool(record.claim_uid) and all(claim.uid != record.claim_uid for claim in self.claims)
-        is_drain_for_owner = self.boot.is_reclaim_due or owner_without_check(self)  # No Job follows such a drain.
+        is_drain_for_owner = self.boot.is_reclaim_due or self.is_left_to_owner  # No Job follows such a drain.
         may_have_existed = claim_is_gone and not is_drain_for_owner
         return record.job_name if counted_on_slot or counted_on_claim or may_have_existed else ""
 

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.phase.usable import drain_taint_time
 from homelab_autoscaler.slot.power_test import STARTUP_CHANGED, power_test_advice
-from homelab_autoscaler.slot.reclaim_request import return_grace_end
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
@@ -39,7 +38,7 @@ def no_shutdown_method(snapshot: SlotSnapshot) -> str:
 
 def host_without_check(snapshot: SlotSnapshot) -> str:
     """Nothing can tell whether the host has guests."""
-    if not snapshot.is_host or not _lacks_check(snapshot):
+    if not snapshot.is_host or not snapshot.lacks_check:
         return ""
     return "it is the host of other machines, so only an activity check allows a power-off. Set spec.activityCheck"
 
@@ -47,33 +46,17 @@ def host_without_check(snapshot: SlotSnapshot) -> str:
 def standalone_without_check(snapshot: SlotSnapshot) -> str:
     """Nothing can tell whether the standalone machine is in use."""
     is_ordered_off = snapshot.keep_off or snapshot.is_tested_off or snapshot.is_forced_off
-    if snapshot.slot.spec.probe is None or snapshot.is_host or not _lacks_check(snapshot) or is_ordered_off:
+    if snapshot.slot.spec.probe is None or snapshot.is_host or not snapshot.lacks_check or is_ordered_off:
         return ""
     return f"it has no activity check, so only a user or a power cut powers it off. {_check_advice(snapshot)}"
 
 
 def owner_without_check(snapshot: SlotSnapshot) -> str:
     """Nothing can tell whether the owner is at the machine."""
-    if not snapshot.has_owner or not _lacks_check(snapshot) or snapshot.boot.is_reclaim_due:
-        return ""
-    if snapshot.is_tested_off or snapshot.is_forced_off or _is_off_meant_for_this_boot(snapshot):
+    if not snapshot.is_left_to_owner:
         return ""
     problem = "it has an owner and no activity check, so only a user or a power cut powers it off"
     return f"{problem}. {_check_advice(snapshot)}"
-
-
-def _is_off_meant_for_this_boot(snapshot: SlotSnapshot) -> bool:
-    """Return whether the mode is *off*, unless the owner has powered the machine on since and has not returned it."""
-    boot, off = snapshot.boot, snapshot.keep_off
-    if off is None:
-        return False
-    orders = filter(None, (off.set_at, return_grace_end(snapshot.slot)))
-    return not boot.is_outside or any(at >= (boot.began_at or at) for at in orders)
-
-
-def _lacks_check(snapshot: SlotSnapshot) -> bool:
-    spec = snapshot.slot.spec
-    return spec.has_shutdown and spec.activity_check is None and not spec.unsupported_reason
 
 
 def _check_advice(snapshot: SlotSnapshot) -> str:

@@ -6,7 +6,7 @@ and https://github.com/device-management-toolkit/go-wsman-messages.
 """
 
 import uuid
-from typing import Final
+from typing import Final, override
 
 import requests
 
@@ -76,6 +76,7 @@ class AmtDriver(Driver):
         )
         self._available: list[object] = []  # The states that could be requested at the last read.
 
+    @override
     def read(self) -> DeviceState:
         """Return the machine's PowerState."""
         status = json_field(self._call(f"{_CIM}/{_STATUS_CLASS}", _GET), _STATUS_CLASS)
@@ -85,10 +86,12 @@ class AmtDriver(Driver):
         self._available = available if isinstance(available, list) else [available] if available else []
         return _STATES.get(json_text(status, "PowerState"), DeviceState.UNKNOWN)
 
+    @override
     def power_on(self) -> None:
         """Power on, or wake from sleep or hibernation."""
         self._request_state(_ON)
 
+    @override
     def power_off(self) -> None:
         """Request a graceful shutdown, if AMT currently offers it."""
         state = self.read()
@@ -101,10 +104,12 @@ class AmtDriver(Driver):
         else:  # LMS may still be running, so it must not trigger `hardIfNoSoft`.
             raise BusyError(f"AMT does not allow a power-off now. {_CLOSE_SESSIONS}")
 
+    @override
     def force_off(self) -> None:
         """Remove power immediately."""
         self._request_state(_FORCE_OFF)
 
+    @override
     def check(self, state: DeviceState) -> str:
         """Also report if a graceful shutdown would fail. This is not an error, as another driver may do it."""
         text = super().check(state)
@@ -112,6 +117,7 @@ class AmtDriver(Driver):
             return f"{text}, and AMT offers no graceful shutdown"
         return text
 
+    @override
     def close(self) -> None:
         """Close the connection."""
         self._http.close()

@@ -8,7 +8,7 @@ import math
 from datetime import datetime
 from email.utils import parsedate_to_datetime
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, override
 from urllib.parse import quote
 
 import requests
@@ -80,6 +80,7 @@ class HomeAssistantDriver(Driver):
         """The service for both commands, or None for a switch that stays on or off."""
         self._may_use_templates = True
 
+    @override
     def read(self) -> DeviceState:
         """Return the state of `stateEntity`, or else that of the switch."""
         entity = self._available("entity", self._entity)
@@ -93,20 +94,24 @@ class HomeAssistantDriver(Driver):
         self.unknown_state_reason = f"the state of {field}{self.context.quote(entity.state)} is neither on nor off"
         return _STATES.get(entity.state, DeviceState.UNKNOWN)
 
+    @override
     def power_on(self) -> None:
         """Turn on the switch, press the button or start the script."""
         self._call(self._action or "turn_on")
 
+    @override
     def power_off(self) -> None:
         """Turn off the switch, press the button or start the script."""
         if self._action and self._settings.off_effect is None:
             raise SettingError(f"the effect of {self._entity} on a running machine is unknown. Set offEffect")
         self._call(self._action or "turn_off")
 
-    def is_toggle(self, command: Callable[[], None]) -> bool:  # noqa: ARG002 - both commands are the same action
+    @override
+    def is_toggle(self, command: Callable[[], None]) -> bool:
         """Assume that a button or a script reverses the power state, unless the slot sets `toggle: false`."""
         return self._action is not None and self._settings.toggle is not False
 
+    @override
     def watts(self) -> PowerDraw | None:
         """Return the last report of `powerEntity`."""
         name = self._settings.power_entity
@@ -123,6 +128,7 @@ class HomeAssistantDriver(Driver):
             sensor = self._with_real_report_time(name, sensor)
         return PowerDraw(value * factor, sensor.age, sensor.reported_at)
 
+    @override
     def watt_hours(self) -> float | None:
         """Return the value of `energyEntity`."""
         if self._settings.energy_entity is None:
@@ -132,10 +138,12 @@ class HomeAssistantDriver(Driver):
         factor = _WATT_HOURS_PER_UNIT.get(json_text(sensor.attributes, "unit_of_measurement"))
         return None if value is None or factor is None else value * factor
 
+    @override
     def explain_unknown_state(self) -> str:
         """Name the setting that would confirm the result."""
         return "set stateEntity to confirm the result"
 
+    @override
     def close(self) -> None:
         """Close the connection."""
         self._http.close()

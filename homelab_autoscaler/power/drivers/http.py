@@ -6,7 +6,7 @@ See docs/guides/power/http.md.
 import json
 import re
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, override
 from urllib.parse import quote
 from xml.sax.saxutils import escape
 
@@ -76,6 +76,7 @@ class HttpDriver(Driver):
             login = self._header_secret("username"), self._secret("password")
         self._http = DeviceClient(settings, context, headers, login, weak_digest=True, runs_scripts=True)
 
+    @override
     def read(self) -> DeviceState:
         """Return the state that the value in the response stands for."""
         status = self._settings.status
@@ -94,19 +95,23 @@ class HttpDriver(Driver):
             self.unknown_state_reason = "status returned more than one value. Set status.field or status.pattern"
         return DeviceState.UNKNOWN
 
+    @override
     def power_on(self) -> None:
         """Send the `powerOn` request."""
         self._command("powerOn", self._settings.power_on)
 
+    @override
     def power_off(self) -> None:
         """Send the `powerOff` request."""
         self._command("powerOff", self._settings.power_off)
 
+    @override
     def is_toggle(self, command: Callable[[], None]) -> bool:
         """Return the slot's `toggle` setting, which applies to both commands."""
         del command
         return self._settings.toggle
 
+    @override
     def watts(self) -> PowerDraw | None:
         """Return the value in the response to the `meter` request."""
         meter = self._settings.meter
@@ -115,6 +120,7 @@ class HttpDriver(Driver):
         value = parse_number(self._query("meter", meter))
         return None if value is None else PowerDraw(value * _WATTS_PER_UNIT[meter.unit])
 
+    @override
     def check(self, state: DeviceState) -> str:
         """Describe the state, which only a `status` request can read."""
         if self._settings.status is None:
@@ -127,6 +133,7 @@ class HttpDriver(Driver):
         self._requests[name] = self._build(name, spec)
         return self._send(name, command=False)
 
+    @override
     def close(self) -> None:
         """Close the connection."""
         self._http.close()

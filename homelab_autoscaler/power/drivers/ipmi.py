@@ -9,7 +9,7 @@ import select
 import socket
 import time
 from contextlib import ExitStack, suppress
-from typing import Any, Final, cast
+from typing import Any, Final, cast, override
 
 from pyghmi.exceptions import PyghmiException
 from pyghmi.ipmi.command import Command
@@ -86,6 +86,7 @@ class IpmiDriver(Driver):
         self._loses_packets = False
         self._has_logged_in = False
 
+    @override
     def read(self) -> DeviceState:
         """Return the chassis power state."""
         response = self._chassis_status()
@@ -94,18 +95,22 @@ class IpmiDriver(Driver):
         power_is_on = response["data"][0] & 1  # Bit 0 of the first byte.
         return DeviceState.ON if power_is_on else DeviceState.OFF
 
+    @override
     def power_on(self) -> None:
         """Power up the chassis."""
         self._send(_CHASSIS_CONTROL, [_POWER_UP])
 
+    @override
     def power_off(self) -> None:
         """Request a soft shutdown, like a short press of the power button. Many BMCs do not support this."""
         self._send(_CHASSIS_CONTROL, [_SOFT_SHUTDOWN])
 
+    @override
     def force_off(self) -> None:
         """Power down the chassis immediately."""
         self._send(_CHASSIS_CONTROL, [_POWER_DOWN])
 
+    @override
     def close(self) -> None:
         """Log out, because a BMC supports only a few sessions."""
         if self._client is not None:

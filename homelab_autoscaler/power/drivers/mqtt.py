@@ -13,7 +13,7 @@ import re
 import time
 from datetime import datetime
 from functools import cached_property
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, override
 
 from homelab_api.drivers import Mqtt
 from homelab_autoscaler.power.driver import (
@@ -89,6 +89,7 @@ class MqttDriver(Driver):
         self._is_offline = False
         self._last_seen: str | None = None
 
+    @override
     def read(self) -> DeviceState:
         """Return the relay state that the plug publishes."""
         self._connect()
@@ -102,6 +103,7 @@ class MqttDriver(Driver):
             return DeviceState.NOT_REPORTED  # Many plugs publish nothing until they are switched.
         return self._state
 
+    @override
     def watts(self) -> PowerDraw | None:
         """Return the last power draw that the plug published, after a query if there is a query topic."""
         self._connect()
@@ -121,14 +123,17 @@ class MqttDriver(Driver):
             return None
         return PowerDraw(report.watts, self.context.clock.monotonic() - report.received_at, str(report.received_at))
 
+    @override
     def power_on(self) -> None:
         """Publish the on payload."""
         self._publish_command(self._settings.on_payload)
 
+    @override
     def power_off(self) -> None:
         """Publish the off payload."""
         self._publish_command(self._settings.off_payload)
 
+    @override
     def check(self, state: DeviceState) -> str:
         """Describe the state, and warn of a meter whose cached values the driver cannot trust."""
         self._connect()
@@ -139,6 +144,7 @@ class MqttDriver(Driver):
             f'"{self._settings.power_field}" in the plug\'s filtered_cache, and regular reports'
         )
 
+    @override
     def close(self) -> None:
         """Disconnect from the broker."""
         self._client.close()

@@ -6,7 +6,7 @@ and Gen2+ API references and Tasmota's command reference.
 
 import re
 from abc import ABC, abstractmethod
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, override
 from urllib.parse import quote, urlencode
 
 from homelab_api.drivers import Plug, PlugKind
@@ -137,6 +137,7 @@ class _Shelly(_Relay):
             self._identity = self._get("/shelly")
         return "gen" not in self._identity
 
+    @override
     def turn(self, *, on: bool) -> None:
         if self._is_gen1():
             target = "on" if on else "off"
@@ -144,6 +145,7 @@ class _Shelly(_Relay):
         else:
             self._http.request("POST", "/rpc/Switch.Set", {"id": self._index, "on": on})
 
+    @override
     def status(self) -> _RelayStatus:
         if not self._is_gen1():
             response = self._get(f"/rpc/Switch.GetStatus?id={self._index}")
@@ -175,12 +177,14 @@ class _Shelly(_Relay):
             return {}
         return meter if meter.keys() & {"timestamp", "counters", "total"} else {}  # A real meter counts energy.
 
+    @override
     def watt_hours(self) -> float | None:
         if not self._is_gen1():
             return parse_number(json_text(self._get(f"/rpc/Switch.GetStatus?id={self._index}"), "aenergy", "total"))
         watt_minutes = parse_number(json_text(self._gen1_meter(self._get("/status")), "total"))
         return None if watt_minutes is None else watt_minutes / 60
 
+    @override
     def auto_off_setting(self) -> str:
         path = f"/settings/relay/{self._index}" if self._is_gen1() else f"/rpc/Switch.GetConfig?id={self._index}"
         value = json_field(self._http.get(path), "auto_off")  # Seconds on Gen1, and a boolean on later generations.
@@ -217,6 +221,7 @@ class _Tasmota(_Relay):
             raise CommandRejectedError(f'Tasmota rejected the command "{console_command}"')
         return response
 
+    @override
     def turn(self, *, on: bool) -> None:
         # In both cases, Tasmota would answer as usual and leave the relay as it is.
         if self._status_bit("PowerLock"):
@@ -226,6 +231,7 @@ class _Tasmota(_Relay):
         target = "ON" if on else "OFF"
         self._send(f"Power{self._index} {target}", changes_power=True)
 
+    @override
     def status(self) -> _RelayStatus:
         self._last_status = self._send("Status 0", changes_power=False)  # 0 selects all status sections.
         relays = self._relays()
@@ -241,11 +247,13 @@ class _Tasmota(_Relay):
         power = self._meter_value("Power")
         return _RelayStatus(state, parse_number(power), has_meter=power is not None)
 
+    @override
     def watt_hours(self) -> float | None:
         self.status()
         kilowatt_hours = parse_number(self._meter_value("Total"))
         return None if kilowatt_hours is None else kilowatt_hours * 1000
 
+    @override
     def auto_off_setting(self) -> str:
         if json_field(self._last_status, "Status", "PowerOnState") == _TASMOTA_INVERTED_PULSE_TIME:
             return ""
@@ -291,20 +299,24 @@ class PlugDriver(Driver):
         self._plug = _RELAY_CLASSES[settings.kind](settings, context)
         self._was_turned_on = False
 
+    @override
     def read(self) -> DeviceState:
         """Return the relay state."""
         return self._status().state
 
+    @override
     def power_on(self) -> None:
         """Turn the relay on, unless the plug would turn it off again."""
         self._reject_auto_off()
         self._plug.turn(on=True)
         self._was_turned_on = True
 
+    @override
     def power_off(self) -> None:
         """Turn the relay off."""
         self._plug.turn(on=False)
 
+    @override
     def watts(self) -> PowerDraw | None:
         """Return the current power draw."""
         status = self._status()
@@ -312,15 +324,18 @@ class PlugDriver(Driver):
             raise NoMeterError("the plug has no power meter for this relay")
         return None if status.watts is None else PowerDraw(status.watts)
 
+    @override
     def watt_hours(self) -> float | None:
         """Return the meter's total energy."""
         return self._plug.watt_hours()
 
+    @override
     def check(self, state: DeviceState) -> str:
         """Also check that the plug has no timer that would remove power from a running machine."""
         self._reject_auto_off()
         return super().check(state)
 
+    @override
     def close(self) -> None:
         """Close the connection."""
         self._plug.close()

@@ -7,7 +7,7 @@ Proxmox VE API viewer. In this module, a node is the Proxmox host, not a Kuberne
 
 import re
 from contextlib import suppress
-from typing import Any, Final
+from typing import Any, Final, override
 from urllib.parse import quote
 
 from homelab_api.drivers import Proxmox
@@ -63,6 +63,7 @@ class ProxmoxDriver(Driver):
         self._task_error = ""
         self._is_shutdown_task = False
 
+    @override
     def read(self) -> DeviceState:
         """Return the guest's state. If the last command's task failed, raise `CommandFailedError` once.
 
@@ -85,10 +86,12 @@ class ProxmoxDriver(Driver):
         # The HA manager starts such a guest again unless it receives a shutdown, so the guest does not count as off.
         return DeviceState.PAUSED if self._field("ha", "state") in _HA_STARTING_STATES else DeviceState.OFF
 
+    @override
     def power_on(self) -> None:
         """Start the guest, or resume it if its process exists, as during the backup of a stopped virtual machine."""
         self._send_command("resume" if self._field("status") == "running" else "start", {})
 
+    @override
     def power_off(self) -> None:
         """Shut down the guest through the QEMU guest agent, through ACPI, or through a container's init process."""
         self._require_not_busy()
@@ -96,6 +99,7 @@ class ProxmoxDriver(Driver):
             self._send_command("resume", {})
         self._send_command("shutdown", {"timeout": self._shutdown_timeout()})
 
+    @override
     def force_off(self) -> None:
         """Stop the guest immediately.
 
@@ -105,6 +109,7 @@ class ProxmoxDriver(Driver):
         self._require_not_busy()
         self._send_command("stop", {})
 
+    @override
     def close(self) -> None:
         """Abort an unfinished shutdown task to release the guest's lock, and close the connection."""
         with suppress(PowerError):

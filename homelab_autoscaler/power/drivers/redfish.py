@@ -10,7 +10,7 @@ because many BMCs support only some of them. See DMTF DSP2046, ComputerSystem.Re
 import re
 from contextlib import contextmanager, suppress
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, override
 
 import requests
 
@@ -77,6 +77,7 @@ class RedfishDriver(Driver):
         self._task_path = ""  # The BMC's task for the last command, until it has ended.
         self._last_reset_type = ""
 
+    @override
     def read(self) -> DeviceState:
         """Return the system's PowerState."""
         if self._task_path:
@@ -84,24 +85,29 @@ class RedfishDriver(Driver):
                 self._check_task()
         return _power_state(self._fetch_system())
 
+    @override
     def power_on(self) -> None:
         """Send the reset type On or its nearest equivalent, or Resume to a paused system."""
         system = self._fetch_system()
         types = ("Resume", *_POWER_ON_TYPES) if _power_state(system) is DeviceState.PAUSED else _POWER_ON_TYPES
         self._reset(system, types, button_state=DeviceState.OFF)
 
+    @override
     def power_off(self) -> None:
         """Send the reset type GracefulShutdown, or PushPowerButton as a fallback."""
         self._reset(self._fetch_system(), _SHUTDOWN_TYPES, button_state=DeviceState.ON)
 
+    @override
     def force_off(self) -> None:
         """Send the reset type ForceOff."""
         self._reset(self._fetch_system(), _FORCE_OFF_TYPES)
 
+    @override
     def is_toggle(self, command: Callable[[], None]) -> bool:
         """Return whether the command turned out to be a press of the power button. `_reset` guards the first press."""
         return command != self.force_off and self._last_reset_type == _PUSH_BUTTON
 
+    @override
     def close(self) -> None:
         """Close the connection."""
         self._http.close()

@@ -6,7 +6,7 @@ No MIB is loaded. The numeric OIDs come from PowerNet-MIB (APC), CPS-MIB (CyberP
 
 import math
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from homelab_api.drivers import Snmp, SnmpProfile
 from homelab_autoscaler.power.driver import (
@@ -134,6 +134,7 @@ class SnmpDriver(Driver):
         self._detection_deadline = math.inf
         self._has_measured = False
 
+    @override
     def read(self) -> DeviceState:
         """Return the outlet's state. A PoE port that is enabled but delivers no power is `PAUSED`."""
         value = self._get(self._profile.state)
@@ -157,15 +158,18 @@ class SnmpDriver(Driver):
             raise CommandFailedError(_NOT_DELIVERING)
         return DeviceState.PAUSED
 
+    @override
     def power_on(self) -> None:
         """Turn the outlet on immediately."""
         self._detection_deadline = self.context.clock.monotonic() + _DETECTION_TIMEOUT
         self._set(*self._profile.on)
 
+    @override
     def power_off(self) -> None:
         """Turn the outlet off immediately."""
         self._set(*self._profile.off)
 
+    @override
     def watts(self) -> PowerDraw | None:
         """Return the outlet's power draw."""
         value = self._get(self._profile.watts)
@@ -181,10 +185,12 @@ class SnmpDriver(Driver):
             return None
         return PowerDraw(value / (self._settings.power_divisor if self._settings.power_oid else 10**digits))
 
+    @override
     def check(self, state: DeviceState) -> str:
         """Describe the state, or a PoE port that delivers no power."""
         return _NOT_DELIVERING if self.read() is DeviceState.PAUSED else super().check(state)
 
+    @override
     def close(self) -> None:
         """Close the SNMP client."""
         self._client.close()

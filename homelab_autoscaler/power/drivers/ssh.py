@@ -10,7 +10,7 @@ import re
 from contextlib import suppress
 from functools import partial
 from textwrap import shorten
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final, override
 
 import asyncssh
 
@@ -70,6 +70,7 @@ class SshDriver(Driver):
         self._connection: asyncssh.SSHClientConnection | None = None
         self._command_sent = False
 
+    @override
     def read(self) -> DeviceState:
         """Return ON if the machine's SSH server answers, or NO_RESPONSE if the machine does not respond at all.
 
@@ -93,6 +94,7 @@ class SshDriver(Driver):
             raise
         return DeviceState.ON
 
+    @override
     def check(self, state: DeviceState) -> str:
         """Report the login, without opening a session.
 
@@ -107,12 +109,14 @@ class SshDriver(Driver):
         self.context.probe_incomplete = True
         return f"{logged_in}, but did not run the command"
 
+    @override
     def power_on(self) -> None:
         """Run the command on the other host that controls the machine."""
         if not self._settings.other_host:
             raise SettingError("SSH can power on a machine only through another host. Set host and otherHost: true")
         self._raise_if_failed(self._run(self._settings.command))
 
+    @override
     def power_off(self) -> None:
         """Run the configured command, or `poweroff` by default."""
         settings = self._settings
@@ -128,10 +132,12 @@ class SshDriver(Driver):
                 output = self._run(call.plain)
         self._raise_if_failed(output, call.inhibitor_type)
 
+    @override
     def explain_unknown_state(self) -> str:
         """Explain that the command's exit status is the only evidence."""
         return f"the command on {self._settings.host} succeeded"
 
+    @override
     def close(self) -> None:
         """Close the connection."""
         if self._connection is not None:
@@ -327,12 +333,15 @@ class _LoginRecorder(asyncssh.SSHClient):
     def __init__(self, transcript: Transcript) -> None:
         self._transcript = transcript
 
+    @override
     def connection_made(self, conn: asyncssh.SSHClientConnection) -> None:
         self._connection = conn
 
+    @override
     def auth_completed(self) -> None:
         self._record("logged in")
 
+    @override
     def connection_lost(self, exc: Exception | None) -> None:
         if isinstance(exc, asyncssh.Error):
             # If no algorithm matches, the reason lists ours first, and then those of the server.
@@ -353,6 +362,7 @@ class _Session(asyncssh.SSHClientSession[bytes]):
 
     stdout = stderr = b""
 
+    @override
     def data_received(self, data: bytes, datatype: asyncssh.DataType) -> None:
         if datatype == asyncssh.EXTENDED_DATA_STDERR:
             self.stderr = (self.stderr + data)[-_KEPT_STDERR_BYTES:]
@@ -367,6 +377,7 @@ class _LimitedSession(_Session):
         self._connection = connection
         self.bytes_left = _KEPT_STDOUT_BYTES
 
+    @override
     def data_received(self, data: bytes, datatype: asyncssh.DataType) -> None:
         super().data_received(data, datatype)
         self.bytes_left -= len(data)

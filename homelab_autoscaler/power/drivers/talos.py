@@ -12,7 +12,7 @@ import re
 import socket
 import ssl
 from contextlib import suppress
-from typing import TYPE_CHECKING, ClassVar, Final
+from typing import TYPE_CHECKING, ClassVar, Final, override
 
 import grpc
 from google.protobuf.empty_pb2 import Empty
@@ -69,6 +69,7 @@ class TalosDriver(Driver):
         self._node_ip = ""
         """Polled through the endpoints if they can no longer resolve the machine's name. It never gets a command."""
 
+    @override
     def read(self) -> DeviceState:
         """Return ON if the Machine API responds, or NO_RESPONSE if the machine itself does not.
 
@@ -90,6 +91,7 @@ class TalosDriver(Driver):
             raise
         return DeviceState.ON
 
+    @override
     def check(self, state: DeviceState) -> str:
         """Check that the client certificate has a role that may shut down."""
         del state
@@ -97,6 +99,7 @@ class TalosDriver(Driver):
             raise CredentialsError("the client certificate may not shut down. Create one with the role os:operator")
         return f"the Machine API accepts the certificate, which expires on {self._login.expires:%Y-%m-%d}"
 
+    @override
     def power_off(self) -> None:
         """Shut down the machine. `force` skips Talos's own drain, because the operator has already drained it."""
         if self._proxies:

@@ -13,7 +13,7 @@ import re
 import socket
 import struct
 from ipaddress import IPv4Interface, ip_address
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, override
 
 from homelab_api.drivers import WakeOnLan
 from homelab_autoscaler.power.driver import ConnectError, DeviceState, Driver, DriverContext, SettingError
@@ -81,10 +81,12 @@ class WakeOnLanDriver(Driver):
         self._has_returned = False
         self._is_on_network: bool | None = None  # None unless the address of a machine that was off has been probed.
 
+    @override
     def read(self) -> DeviceState:
         """Return NOT_REPORTED, unless a machine that was shutting down has gone and returned."""
         return DeviceState.ON if self._has_returned else DeviceState.NOT_REPORTED
 
+    @override
     def explain_unknown_state(self) -> str:
         """Return whether the machine has appeared on the network, and the usual causes if it may not have."""
         address = self._settings.last_address
@@ -94,6 +96,7 @@ class WakeOnLanDriver(Driver):
             return f"the machine answered at {address}"
         return f"the machine did not answer at its last address {address}. {_IF_IT_STAYS_OFF}"
 
+    @override
     def check(self, state: DeviceState) -> str:
         """Look up the MAC address of the machine's last IP address, if the request has one.
 
@@ -121,6 +124,7 @@ class WakeOnLanDriver(Driver):
             via = names.get(index, "the routing table")
             self.context.transcript.note("would send to", address, "port", self._settings.port, "through", via)
 
+    @override
     def power_on(self) -> None:
         """Send packets for as long as the machine may need them. Stop early if the Job is asked to terminate."""
         try:

@@ -7,7 +7,7 @@ import ssl
 import time
 from contextlib import suppress
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, override
 from urllib.parse import parse_qsl
 
 import requests
@@ -90,6 +90,7 @@ class _LimitedHttpConnection(HTTPConnection):
         super().__init__(*args, **kwargs)
         self._after_connect = after_connect
 
+    @override
     def connect(self) -> None:
         super().connect()
         if self._after_connect:
@@ -99,6 +100,7 @@ class _LimitedHttpConnection(HTTPConnection):
 class _LimitedHttpsConnection(_LimitedHttpConnection, HTTPSConnection):
     tls_description = ""
 
+    @override
     def connect(self) -> None:
         try:
             super().connect()
@@ -106,6 +108,7 @@ class _LimitedHttpsConnection(_LimitedHttpConnection, HTTPSConnection):
             raise ssl.SSLEOFError from error
         self.tls_description = describe_tls(self.sock)
 
+    @override
     def send(self, data: Any) -> None:
         try:
             super().send(data)
@@ -126,6 +129,7 @@ class LimitedAdapter(HTTPAdapter):
         self.reuse_connections = True
         self.after_connect: Callable[[], None] | None = None
 
+    @override
     def get_connection_with_tls_context(self, *args: Any, **kwargs: Any) -> Any:
         """Return a connection pool whose responses are limited."""
         pool: Any = super().get_connection_with_tls_context(*args, **kwargs)
@@ -133,6 +137,7 @@ class LimitedAdapter(HTTPAdapter):
         pool.conn_kw.update(socket_options=_SOCKET_OPTIONS, after_connect=self.after_connect)
         return pool
 
+    @override
     def close(self) -> None:
         """Close the connections. urllib3 leaves that to the garbage collector."""
         pools = self.poolmanager.pools
@@ -140,14 +145,17 @@ class LimitedAdapter(HTTPAdapter):
             pools[key].close()
         super().close()
 
+    @override
     def build_connection_pool_key_attributes(self, request: Any, verify: Any, cert: Any = None) -> tuple[Any, Any]:
         """Use the TLS options of this adapter instead of those of the request."""
         host, _ = super().build_connection_pool_key_attributes(request, verify, cert)
         return host, self._tls_options
 
+    @override
     def cert_verify(self, conn: Any, url: Any, verify: Any, cert: Any) -> None:
         """Do nothing. The base class would trust the public CAs of `certifi` in addition to the configured CA."""
 
+    @override
     def send(self, request: requests.PreparedRequest, *args: Any, **kwargs: Any) -> requests.Response:
         """Send the request and read the whole response."""
         if not self.reuse_connections:
@@ -191,6 +199,7 @@ def _record_response(transcript: Transcript, response: requests.Response, body: 
 
 
 class _NoRedirectSession(requests.Session):
+    @override
     def get_redirect_target(self, resp: requests.Response) -> None:
         """Report no redirects. `DeviceClient` decides which ones are safe to follow."""
 

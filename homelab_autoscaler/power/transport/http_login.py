@@ -3,7 +3,7 @@
 import base64
 import re
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, override
 
 from requests.auth import HTTPDigestAuth
 from requests.utils import parse_dict_header
@@ -47,6 +47,7 @@ class AnyDigestAuth(HTTPDigestAuth):
     See https://github.com/device-management-toolkit/rps/issues/779.
     """
 
+    @override
     def handle_401(self, r: requests.Response, **kwargs: Any) -> requests.Response:
         """Rewrite the challenge into the form that `requests` understands, and answer it."""
         challenge = re.sub(r'"\s+(?=\w+=)', '", ', r.headers.get("WWW-Authenticate", ""))
@@ -62,6 +63,7 @@ class AnyDigestAuth(HTTPDigestAuth):
 class StrongDigestAuth(HTTPDigestAuth):
     """Ignores weaker challenges, which an attacker on the network could send in place of the device's."""
 
+    @override
     def handle_401(self, r: requests.Response, **kwargs: Any) -> requests.Response:
         """Answer the challenge only if it is strong."""
         return super().handle_401(r, **kwargs) if is_strong_digest(r.headers.get("WWW-Authenticate", "")) else r

@@ -6,7 +6,7 @@ without a provider ID. See docs/design/provider.md for the rules on provider IDs
 """
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, override
 
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, PowerState
@@ -66,6 +66,7 @@ class NodeRef:
         """Why the autoscaler created the fake node: `unregistered`, `create-error` or ""."""
         return self.annotations.get(names.ANNOTATION_FAKE_NODE_REASON, "")
 
+    @override
     def __str__(self) -> str:
         return f"instance {self.provider_id or self.name}" if self.is_fake else f"node {self.name} ({self.provider_id})"
 

@@ -3,7 +3,7 @@
 import socket
 import threading
 from http.server import BaseHTTPRequestHandler, HTTPServer
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, override
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -61,7 +61,8 @@ def serve_metrics(address: str, collect: Callable[[], dict[str, float]]) -> HTTP
             self.end_headers()
             self.wfile.write(body)
 
-        def log_message(self, format: str, *args: object) -> None:  # noqa: A002 - name from the base class
+        @override
+        def log_message(self, format: str, *args: object) -> None:
             """Suppress the access log, which would get a line for every scrape."""
 
     listener = _listen(host.strip("[]"), int(port))

@@ -2,7 +2,7 @@
 
 from contextlib import closing
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+from typing import TYPE_CHECKING, NamedTuple, Protocol, override
 
 from homelab_autoscaler.runtime.client.decoding import MAX_BUFFERED_BYTES, parse_document
 from homelab_autoscaler.runtime.client.request import collection_path, with_query
@@ -98,6 +98,7 @@ class ApiListWatch(ListWatch):
         self._inactivity_timeout = inactivity
         self._list_timeout = list_timeout
 
+    @override
     def list(self, *, resource_version: str, limit: int, continue_token: str) -> ListPage:
         """Request one page of objects."""
         query = {
@@ -115,6 +116,7 @@ class ApiListWatch(ListWatch):
         metadata = body.get("metadata") or {}
         return ListPage(body.get("items") or [], metadata.get("resourceVersion", ""), metadata.get("continue") or "")
 
+    @override
     def watch(self, *, resource_version: str, timeout_seconds: int, initial_events: bool) -> Watch:
         """Open a watch with bookmarks enabled."""
         query: dict[str, str | int | bool | None] = {
@@ -138,6 +140,7 @@ class _JsonLinesWatch(Watch):
         self._stream = stream
         self._kind = kind
 
+    @override
     def __iter__(self) -> Iterator[WatchEvent]:
         return map(self._parse, self._stream.lines())
 
@@ -149,6 +152,7 @@ class _JsonLinesWatch(Watch):
         obj = event.get("object")
         return WatchEvent(str(event.get("type")), obj) if isinstance(obj, dict) else _MALFORMED_EVENT
 
+    @override
     def close(self) -> None:
         self._stream.close()
 

@@ -10,7 +10,7 @@ import ssl
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, override
 
 import urllib3
 from urllib3.connection import HTTPSConnection
@@ -232,6 +232,7 @@ def _context_namespace(content: object, context: str | None) -> str | None:
 class _ClusterConnection(HTTPSConnection):
     """Accepts the same cluster CAs as kubectl. By default, Python rejects a CA without the key usage extension."""
 
+    @override
     def connect(self) -> None:
         self.ssl_context = create_urllib3_context()
         self.ssl_context.verify_flags &= ~ssl.VERIFY_X509_STRICT

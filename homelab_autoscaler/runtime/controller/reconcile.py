@@ -1,7 +1,7 @@
 """The `Reconciler` interface, with its request and result types."""
 
 from dataclasses import dataclass
-from typing import NamedTuple, Protocol
+from typing import NamedTuple, Protocol, override
 
 LOW_PRIORITY = -100
 """The priority of the initial list and of resyncs. Real changes have priority 0 and are processed first."""
@@ -13,6 +13,7 @@ class Request(NamedTuple):
     namespace: str
     name: str
 
+    @override
     def __str__(self) -> str:
         return f"{self.namespace}/{self.name}" if self.namespace else self.name
 

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 import structlog
 from aiohttp import web
@@ -124,6 +124,7 @@ class _Connection(web.RequestHandler):
         )
         self._incomplete_head: bytes | None = b""
 
+    @override
     def data_received(self, data: bytes) -> None:
         if self._incomplete_head is not None:
             head = (self._incomplete_head + data).lstrip(b"\r\n")[:MAX_HEAD_BYTES]

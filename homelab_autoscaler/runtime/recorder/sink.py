@@ -1,7 +1,7 @@
 """Writes core/v1 Events to the API server."""
 
 import hashlib
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, override
 
 from homelab_api.meta import JsonObject, format_time
 from homelab_autoscaler.runtime.client.patch import MergePatch
@@ -76,6 +76,7 @@ class CoreSink(EventSink):
         self._last_event: RecordedEvent | None = None
         self._last_result: CorrelationResult | None = None
 
+    @override
     def write(self, event: RecordedEvent) -> bool:
         """Create or patch the Event. Return False if it was dropped as spam."""
         # A retry after a failed write passes the same object. Correlate it only once, so that it is not counted twice.

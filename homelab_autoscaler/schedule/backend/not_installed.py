@@ -1,6 +1,6 @@
 """The backend that replaces the Cluster API backend when the cluster-api component is not installed."""
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from homelab_api.conditions import new_condition
 from homelab_api.fivespot.v1beta1 import MachineCondition, MachineReason
@@ -28,6 +28,7 @@ _NOT_INSTALLED: Final = BackendResult(done=False, error=_MESSAGE, reason=Machine
 class NotInstalledBackend(ScheduleBackend):
     """Reports BackendNotInstalled and changes nothing."""
 
+    @override
     def observe(self, scheduled_machine: ScheduledMachine, now: datetime) -> ObservedMachine:
         """Return the references from the status, so that they are not lost."""
         del now
@@ -37,6 +38,7 @@ class NotInstalledBackend(ScheduleBackend):
         )
         return ObservedMachine(exists=_has_objects(refs), refs=refs, conditions=(machine_ready,))
 
+    @override
     def create(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Fail with BackendNotInstalled."""
         del scheduled_machine, observed, now
@@ -44,6 +46,7 @@ class NotInstalledBackend(ScheduleBackend):
 
     maintain = create  # Fails in the same way.
 
+    @override
     def remove(
         self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime
     ) -> BackendResult:

@@ -6,7 +6,7 @@ reports its state, and returns a reclaimed machine when an automatic return is d
 If several ScheduledMachines refer to one slot, the slot *follows* the oldest one. See docs/design/schedules.md.
 """
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from homelab_api.conditions import new_condition
 from homelab_api.fivespot.v1beta1 import (
@@ -83,6 +83,7 @@ class SlotBackend(ScheduleBackend):
         self._deps = deps
         self._validate_slot = validate_slot
 
+    @override
     def observe(self, scheduled_machine: ScheduledMachine, now: datetime) -> ObservedMachine:
         """Return the state of the slot and its owning claim, from the caches."""
         del now
@@ -91,6 +92,7 @@ class SlotBackend(ScheduleBackend):
             return ObservedMachine(conditions=(_slot_not_found(scheduled_machine),))
         return _observe(scheduled_machine, snapshot, self._deps.operator)
 
+    @override
     def create(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Report why the slot has no claim yet. An unavailable slot is not an error, because that is often brief."""
         del observed, now
@@ -100,11 +102,13 @@ class SlotBackend(ScheduleBackend):
         blocked = self._check_claimable(scheduled_machine, snapshot)
         return blocked or _waiting(MachineReason.MACHINE_NOT_READY, "the machine is about to get a claim")
 
+    @override
     def maintain(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Reset the count of automatic returns if a user has returned the machine after a reclaim."""
         del observed, now
         return BackendResult(reclaim=with_return_count_reset(scheduled_machine))
 
+    @override
     def record_reclaim_and_auto_return(
         self,
         scheduled_machine: ScheduledMachine,

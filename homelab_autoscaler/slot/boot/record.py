@@ -206,7 +206,7 @@ class Boot(RecordWithDefaults):
     was_shed: Flag = False
     """A power cut has interrupted the machine's claim, and the machine has not been up on mains power since."""
     last_request: Text = ""
-    """Who requested the machine last before it was drained or went silent."""
+    """Who requested the machine last before it was drained or stopped responding."""
     idle_since: Time | None = None
     """When that request ended."""
     command: PowerOffCommand = PowerOffCommand()
@@ -214,7 +214,7 @@ class Boot(RecordWithDefaults):
     silent_since: Time | None = None
     """When the machine stopped responding."""
     silence: Silence | None = None
-    """How it went silent. Absent while the machine responds, and after the operator's power-off."""
+    """Why it does not respond. Absent while the machine responds, and after the operator's power-off."""
     failed_at: Time | None = None
     """When its last boot failed. A startup for a new request removes this."""
     device: DevicePower | None = None

@@ -7,7 +7,7 @@ are derived from the request, so a change to an action cannot bypass them. The a
 
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, override
 
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
@@ -39,6 +39,7 @@ class DelegatedUser(ClusterUser):
     def __init__(self, cluster: ClusterAccess, namespace: str, subject: JsonObject) -> None:
         super().__init__(cluster, subject, partial(delegated_client, cluster, namespace, subject))
 
+    @override
     def may(self, action: Action, target: KubeObject, now: datetime) -> bool:
         """Return whether both the user and the ServiceAccount have the permissions for an action."""
         needed = {(access.verb, access.group, access.resource) for access in required_access(action, target, now)}

@@ -7,7 +7,7 @@ import sys
 from contextlib import nullcontext, suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from aiohttp import web
 from aiohttp_session import get_session, new_session
@@ -36,11 +36,13 @@ class ReadOnlyAuth(Authenticator):
 
     loopback_only = True
 
-    async def authenticate(self, request: web.Request) -> User:  # noqa: ARG002 - signature of the base class
+    @override
+    async def authenticate(self, request: web.Request) -> User:
         """Return the anonymous user."""
         return User()
 
-    def session_storage(self, request: web.Request) -> None:  # noqa: ARG002 - signature of the base class
+    @override
+    def session_storage(self, request: web.Request) -> None:
         """Return None, so that no cookie is set."""
         return
 
@@ -53,9 +55,11 @@ class _KubeconfigUser(User):
         self._actor = Actor(client, clock, self.name)
         self._reviewer = Reviewer(client, clock)
 
+    @override
     def actor(self, zone: tzinfo | None = None) -> AbstractContextManager[Actor]:
         return nullcontext(replace(self._actor, zone=zone))
 
+    @override
     def _is_allowed(self, access: Access) -> bool:
         return self._reviewer.is_allowed({}, access)
 
@@ -82,12 +86,14 @@ class KubeconfigAuth(Authenticator):
         self._user = _KubeconfigUser(client, clock)
         self._first_owner: str | None = None
 
+    @override
     def session_storage(self, request: web.Request) -> CookieStorage:
         """Return a storage whose cookie name has the port, so that several dashboards can run at once."""
         port = request.get_extra_info("sockname", ("", 0))[1]
         # Without Secure, because Safari rejects such a cookie from http://localhost.
         return CookieStorage(self._session_key, cookie_name=f"homelab-session-{port}", samesite="Lax")
 
+    @override
     async def authenticate(self, request: web.Request) -> User:
         """Return the kubeconfig's user, or redirect to a URL without the secret."""
         if _CONNECTION_OWNER not in request:

@@ -1,7 +1,7 @@
 """Users whom a forward-auth proxy has authenticated, for example with Authelia, Authentik or oauth2-proxy."""
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from aiohttp import web
 
@@ -75,10 +75,12 @@ class ProxyAuth(Authenticator):
         self._namespace = namespace
         self._tokens = TokenVerifier(cluster)
 
-    def session_storage(self, request: web.Request) -> AbstractStorage:  # noqa: ARG002 - signature of the base class
+    @override
+    def session_storage(self, request: web.Request) -> AbstractStorage:
         """Return the storage that all requests share. A session holds no credentials in this mode."""
         return self._storage
 
+    @override
     async def authenticate(self, request: web.Request) -> User:
         """Return the user that the proxy names, or the user of the bearer token if no user is named."""
         user_header = self._options.user_header

@@ -1,7 +1,7 @@
 """The session cookie of the operator's web UI, and the key that encrypts it."""
 
 import secrets
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from aiohttp_session.cookie_storage import EncryptedCookieStorage
 
@@ -25,6 +25,7 @@ _KEY_BYTES: Final = 32
 class CookieStorage(EncryptedCookieStorage):
     """Keeps a session in an encrypted cookie."""
 
+    @override
     def load_cookie(self, request: web.Request) -> str | None:
         """Return the cookie's value. Ignore one that is not ASCII, for which the library would raise an exception."""
         value = super().load_cookie(request)

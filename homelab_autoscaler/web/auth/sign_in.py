@@ -3,7 +3,7 @@
 import asyncio
 import re
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 from urllib.parse import urlencode
 
 import structlog
@@ -66,10 +66,12 @@ class SignInAuth(Authenticator):
             web.post(SIGN_OUT, _sign_out),
         ]
 
-    def session_storage(self, request: web.Request) -> AbstractStorage:  # noqa: ARG002 - signature of the base class
+    @override
+    def session_storage(self, request: web.Request) -> AbstractStorage:
         """Return the storage that all requests share."""
         return self._storage
 
+    @override
     async def authenticate(self, request: web.Request) -> User:
         """Return the user. An expired or revoked token ends its session."""
         if token := bearer_token(request):

@@ -5,7 +5,7 @@ import hashlib
 import re
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, override
 
 import structlog
 from aiohttp import web
@@ -96,6 +96,7 @@ class ClusterUser(User):
         self._subject = subject
         self._connect = connect
 
+    @override
     def may_read(self, namespace: str) -> bool:
         """Return whether the user may list slots in the namespace, or has the role for reading the whole web UI."""
         list_slots = Access("list", Node.resource.group, Node.resource.plural, namespace)
@@ -103,11 +104,13 @@ class ClusterUser(User):
         return self._is_allowed(DASHBOARD) or (bool(_NAMESPACE.fullmatch(namespace)) and self._is_allowed(list_slots))
 
     @contextmanager
+    @override
     def actor(self, zone: tzinfo | None = None) -> Iterator[Actor]:
         """Yield an actor with its own connections, and close them afterwards."""
         with closing(self._connect()) as client:
             yield Actor(client, self._cluster.clock, self.name, zone)
 
+    @override
     def _is_allowed(self, access: Access | str) -> bool:
         return self._cluster.reviewer.is_allowed(self._subject, access)
 

@@ -2,7 +2,7 @@
 
 import copy
 import math
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from kube_sandbox.apimachinery import objects, resources, taints
 from kube_sandbox.apimachinery.objects import ObjectKey
@@ -55,6 +55,7 @@ class DaemonSetController(Controller[ObjectKey]):
         if owner is not None and owner.get("kind") == "DaemonSet":
             self.queue.add((objects.namespace(pod), str(owner["name"])))
 
+    @override
     async def sync(self, key: ObjectKey) -> None:
         """Create the missing pods, delete the unwanted and the outdated ones, and update the status."""
         daemon_set = self._daemon_sets.get(key)

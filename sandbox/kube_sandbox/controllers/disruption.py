@@ -2,7 +2,7 @@
 
 import math
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, Final, cast
+from typing import TYPE_CHECKING, Final, cast, override
 
 from kube_sandbox.apimachinery import objects, resources
 from kube_sandbox.apimachinery.objects import ObjectKey
@@ -42,6 +42,7 @@ class DisruptionController(Controller[ObjectKey]):
             if any(pod is not None and _budget_selects(budget, pod) for pod in (old, new)):
                 self.queue.add(objects.key(budget))
 
+    @override
     async def sync(self, key: ObjectKey) -> float | None:
         """Update the status of one PodDisruptionBudget."""
         budget = self._budgets.get(key)

@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 import structlog
 
@@ -63,6 +63,7 @@ class GarbageCollector(Controller[str]):
         self._rediscover = asyncio.Event()
         self.informer(resources.CRDS).on_change(lambda _, __: self._rediscover.set())
 
+    @override
     async def background(self) -> None:
         """Watch every resource that supports list, watch and delete, including those that are added later."""
         delay = _DISCOVERY_INTERVAL
@@ -137,6 +138,7 @@ class GarbageCollector(Controller[str]):
         for uid in uids:
             self.queue.add(uid)
 
+    @override
     async def sync(self, key: str) -> float | None:
         """Complete an object's pending deletion, or delete the object if its owners are gone."""
         await self._graph_synced.wait()

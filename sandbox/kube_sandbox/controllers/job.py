@@ -1,6 +1,6 @@
 """The Job controller. It applies the plans that `job_plan` computes: creating and deleting pods and writing status."""
 
-from typing import TYPE_CHECKING, Final, Literal, cast
+from typing import TYPE_CHECKING, Final, Literal, cast, override
 
 from kube_sandbox.apimachinery import objects, resources
 from kube_sandbox.apimachinery.objects import ObjectKey
@@ -62,6 +62,7 @@ class JobController(Controller[ObjectKey]):
         if new is not None and TRACKING_FINALIZER in objects.finalizers(new):
             self.queue.add(_pod_key(new))
 
+    @override
     async def sync(self, key: ObjectKey) -> float | None:
         """Reconcile one Job, or one pod whose Job may have been deleted."""
         namespace, name = key

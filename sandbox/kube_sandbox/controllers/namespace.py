@@ -1,6 +1,6 @@
 """The namespace controller, which deletes the contents of a terminating namespace and then finalizes it."""
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from kube_sandbox.apimachinery import objects, resources
 from kube_sandbox.apimachinery.status import ApiStatusError
@@ -37,6 +37,7 @@ class NamespaceController(Controller[str]):
         if new is not None and objects.is_deleting(new):
             self.queue.add(objects.name(new))
 
+    @override
     async def sync(self, key: str) -> float | None:
         """Delete the contents of a terminating namespace, and finalize it if nothing remains."""
         cached = self._namespaces.get(("", key))

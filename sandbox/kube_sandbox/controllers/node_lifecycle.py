@@ -4,7 +4,7 @@ It also marks the pods of an unready node as not ready.
 """
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, cast
+from typing import TYPE_CHECKING, Final, cast, override
 
 from kube_sandbox.apimachinery import objects, resources, taints
 from kube_sandbox.client import MERGE_PATCH, STRATEGIC_PATCH
@@ -109,6 +109,7 @@ class NodeLifecycleController(Controller[str]):
         health.renew_time = renewed or health.renew_time
         health.heartbeat_time = heartbeat_time or health.heartbeat_time
 
+    @override
     async def sync(self, key: str) -> float | None:
         """Update a node's conditions, then its taints, then the readiness of its pods.
 

@@ -1,6 +1,6 @@
 """The pod garbage collector, which removes pods whose node is gone and terminating pods that were never scheduled."""
 
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, cast, override
 
 from kube_sandbox.apimachinery import objects, resources
 from kube_sandbox.apimachinery.objects import ObjectKey
@@ -45,6 +45,7 @@ class PodGarbageCollector(Controller[ObjectKey]):
         for pod in self._pods.where(lambda pod: objects.spec(pod).get("nodeName") == name):
             self.queue.add(objects.key(pod))
 
+    @override
     async def sync(self, key: ObjectKey) -> float | None:
         """Force-delete the pod if it has no kubelet that could finish its deletion."""
         pod = self._pods.get(key)

@@ -2,7 +2,7 @@
 
 import hashlib
 import json
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from kube_sandbox.apimachinery import objects, resources
 from kube_sandbox.apimachinery.objects import ObjectKey
@@ -43,6 +43,7 @@ class ReplicaSetController(Controller[ObjectKey]):
         if pod is not None and owner is not None and owner.get("kind") == "ReplicaSet":
             self.queue.add((objects.namespace(pod), str(owner["name"])))
 
+    @override
     async def sync(self, key: ObjectKey) -> float | None:
         """Create or delete pods to match `spec.replicas`, then update the status."""
         replica_set = self._replica_sets.get(key)
@@ -95,6 +96,7 @@ class DeploymentController(Controller[ObjectKey]):
         if replica_set is not None and owner is not None and owner.get("kind") == "Deployment":
             self.queue.add((objects.namespace(replica_set), str(owner["name"])))
 
+    @override
     async def sync(self, key: ObjectKey) -> float | None:
         """Create and scale the ReplicaSets of a Deployment, then update its status."""
         deployment = self._deployments.get(key)

@@ -1,7 +1,7 @@
 """The taint eviction controller, which deletes pods from nodes with NoExecute taints that they do not tolerate."""
 
 from datetime import timedelta
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, cast, override
 
 from kube_sandbox.apimachinery import objects, resources, taints
 from kube_sandbox.apimachinery.objects import ObjectKey
@@ -44,6 +44,7 @@ class TaintEvictionController(Controller[ObjectKey]):
         if new is not None and objects.spec(new).get("nodeName"):
             self.queue.add(objects.key(new))
 
+    @override
     async def sync(self, key: ObjectKey) -> float | None:
         """Delete the pod if it may no longer stay on its node."""
         pod = self._pods.get(key)

@@ -1,6 +1,6 @@
 """The TTL-after-finished controller, which deletes finished Jobs when their TTL expires."""
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, override
 
 from kube_sandbox.apimachinery import objects, resources
 from kube_sandbox.apimachinery.objects import ObjectKey
@@ -24,6 +24,7 @@ class TtlController(Controller[ObjectKey]):
         self._jobs = self.informer(resources.JOBS)
         self._jobs.on_change(lambda _, new: self.queue.add(objects.key(new)) if new is not None else None)
 
+    @override
     async def sync(self, key: ObjectKey) -> float | None:
         """Delete the Job if its TTL has expired, or requeue it for the expiry time."""
         job = self._jobs.get(key)

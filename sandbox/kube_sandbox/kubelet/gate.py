@@ -1,7 +1,7 @@
 """An API client that can be paused, to simulate a hung kubelet, a rejected join or a network outage."""
 
 import asyncio
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, override
 
 from kube_sandbox.client import ApiClient, ApiResponse, Query
 
@@ -42,6 +42,7 @@ class GatedClient(ApiClient):
         self._client = client
         self._gate = gate
 
+    @override
     async def request(
         self,
         method: str,
@@ -59,6 +60,7 @@ class GatedClient(ApiClient):
             method, path, query=query, body=body, content_type=content_type, accept=accept, headers=headers
         )
 
+    @override
     async def _stream(self, path: str, query: Query) -> AsyncIterator[bytes]:
         await self._gate.wait_open()
         async for line in self._client._stream(path, query):  # noqa: SLF001 - delegates to another ApiClient

@@ -1,6 +1,6 @@
 """The scheduling loop. It schedules pods one at a time, by highest priority and then by age."""
 
-from typing import TYPE_CHECKING, Final, Literal
+from typing import TYPE_CHECKING, Final, Literal, override
 
 from kube_sandbox.apimachinery import objects, resources
 from kube_sandbox.client import STRATEGIC_PATCH
@@ -52,6 +52,7 @@ class Scheduler(Controller[Literal["round"]]):
         if became_pending or arrived_or_left or (new is not None and objects.is_deleting(new)):
             self.queue.add(_QUEUE_KEY)
 
+    @override
     async def sync(self, key: Literal["round"]) -> float | None:
         """Bind every pending pod that fits on a node, and mark the others as unschedulable."""
         del key

@@ -11,7 +11,7 @@ import contextlib
 import os
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from kube_sandbox.apiserver import ApiServerOptions
 from kube_sandbox.client import HttpClient
@@ -47,14 +47,17 @@ class EmbeddedControlPlane(ControlPlane):
         """The embedded API server, which gives access to its faults, write log and clock."""
         return self._server
 
+    @override
     def _context_for(self, user: str, groups: tuple[str, ...]) -> KubeconfigContext:
         token = self._server.run(lambda: self._server.server.token(user, groups))
         return replace(self._context, user={"token": token})
 
+    @override
     def _remove_namespace(self, name: str) -> None:
         self._server.call(force_delete_namespace(self._server.server.local(), name))
 
     @contextlib.contextmanager
+    @override
     def _run_simulators(self, options: SimulatorOptions) -> Iterator[tuple[str, ...]]:
         # Imported lazily, so that sessions without simulators start faster.
         from kube_sandbox.cluster.simulators import Simulators  # noqa: PLC0415
@@ -89,11 +92,13 @@ class RealControlPlane(ControlPlane):
         )
         self._server = server
 
+    @override
     def _context_for(self, user: str, groups: tuple[str, ...]) -> KubeconfigContext:
         return self._service_account_context(user) or replace(
             self._context, user=self._server.issue_credentials(user, groups)
         )
 
+    @override
     def _remove_namespace(self, name: str) -> None:
         async def remove() -> None:
             async with HttpClient.from_kubeconfig(self._context.to_json()) as client:
@@ -102,6 +107,7 @@ class RealControlPlane(ControlPlane):
         self._loop.call(remove())
 
     @contextlib.contextmanager
+    @override
     def _run_simulators(self, options: SimulatorOptions) -> Iterator[tuple[str, ...]]:
         # Imported lazily, so that sessions without simulators start faster.
         from kube_sandbox.cluster.simulators import AttachedSimulators  # noqa: PLC0415

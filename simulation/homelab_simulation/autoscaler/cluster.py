@@ -1,6 +1,6 @@
 """The autoscaler's access to the Kubernetes API: listing nodes and pods, tainting nodes and evicting pods."""
 
-from typing import TYPE_CHECKING, ClassVar, Protocol, Self
+from typing import TYPE_CHECKING, ClassVar, Protocol, Self, override
 
 from pydantic import Field
 
@@ -44,6 +44,7 @@ class _RawObject(KubeObject):
     body: JsonObject = Field(default_factory=dict)
 
     @classmethod
+    @override
     def from_json(cls, body: JsonObject) -> Self:
         """Wrap a JSON body."""
         return cls(metadata=ObjectMeta.model_validate(body.get("metadata") or {}), body=body)

@@ -4,7 +4,7 @@ The Cluster remains until no Machine is left, including Machines that are create
 keeps creating Machines therefore blocks the deletion forever. Paused Clusters are ignored.
 """
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from homelab_simulation.clusterapi.providers import remove_finalizer
 from kube_sandbox.apimachinery import objects, resources
@@ -41,6 +41,7 @@ class ClusterController(Controller[ObjectKey]):
             lambda _, new: self.queue.add(objects.key(new)) if new is not None else None
         )
 
+    @override
     async def sync(self, key: ObjectKey) -> float | None:
         """Add the finalizer to a Cluster, or advance its deletion."""
         target = resources.path(self._kinds.cluster, *key)

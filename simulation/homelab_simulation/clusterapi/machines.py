@@ -14,7 +14,7 @@ Not simulated: control planes made of Machines, MachineDrainRules, version conve
 """
 
 from datetime import timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from homelab_api.meta import parse_duration
 from homelab_simulation.clusterapi.clusters import cluster_key
@@ -93,6 +93,7 @@ class MachineController(Controller[ObjectKey]):
             if objects.spec(machine).get("providerID") == provider_id:
                 self.queue.add(objects.key(machine))
 
+    @override
     async def sync(self, key: ObjectKey) -> float | None:
         """Advance the provisioning or deletion of one Machine."""
         machine = await ignore_not_found(self.client.get(resources.path(self._kinds.machine, *key)))

@@ -5,7 +5,7 @@ machine, like AWSMachine.
 """
 
 import asyncio
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, override
 
 from kube_sandbox.apimachinery import objects, resources
 from kube_sandbox.apimachinery.objects import ObjectKey
@@ -47,6 +47,7 @@ class BootstrapController(Controller[ObjectKey]):
         self._bootstraps = self.informer(kinds.bootstrap)
         self._bootstraps.on_change(lambda _, new: self.queue.add(objects.key(new)) if new is not None else None)
 
+    @override
     async def sync(self, key: ObjectKey) -> float | None:
         """Report in the status that the bootstrap data is available."""
         bootstrap = self._bootstraps.get(key)
@@ -102,6 +103,7 @@ class ChassisController(Controller[ObjectKey]):
         elif old is not None:
             self._stop_kubelet(objects.uid(old))
 
+    @override
     async def sync(self, key: ObjectKey) -> float | None:
         """Advance the boot or deletion of one machine."""
         chassis = self._chassis.get(key)

@@ -2,7 +2,7 @@
 
 import json
 from abc import abstractmethod
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 from urllib.request import Request
 
 from rich.console import Group as Lines
@@ -74,6 +74,7 @@ class ExamplePlayer(Scenario):
             wake_on_lan=bool(self.files.value("wakeOnLan.enabled", default=True)),
         )
 
+    @override
     def run_steps(self, client: Client, endpoints: SandboxEndpoints) -> None:
         """Apply the files and play the use case."""
         self.client, self._bmc = client, endpoints.bmc
@@ -92,12 +93,14 @@ class ExamplePlayer(Scenario):
     def play(self) -> None:
         """Run the steps of the use case."""
 
+    @override
     def add_examples(self, client: Client) -> None:
         """Keep the UPS reachable after this process has exited."""
         del client
         if any(group.spec.ups for group in self.files.pools):
             self._children.start("UPS", [self.ups.address.partition(":")[2]], module="homelab_simulation.nut")
 
+    @override
     def report(self, outcome: ScenarioResult) -> RenderableType:
         """Return the timeline, the power commands, and what was not real."""
         drivers = dict.fromkeys(step.driver for slot in self.files.slots for step in steps_of(slot))
@@ -130,6 +133,7 @@ class ExamplePlayer(Scenario):
             Text(f"To set this up, follow docs/use-cases/{self._options.example}.md"),
         )
 
+    @override
     def commands(self, outcome: ScenarioResult) -> Sequence[str]:
         """Return commands for trying the example's last machine."""
         del outcome

@@ -5,7 +5,7 @@ simulated machine with the name of its slot, and all other containers are simula
 """
 
 import asyncio
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, override
 
 from homelab_api import names
 from homelab_api.driver_catalog import reports_state
@@ -48,6 +48,7 @@ class IsolatedRuntime(ProcessRuntime):
         self._room = room
         self._time_factor = time_factor
 
+    @override
     async def prepare(self, pod: JsonObject) -> None:
         """Set up the pod's volumes. An NFS volume waits until its simulated server has booted."""
         if self._is_driver_for_bmc(pod):
@@ -59,6 +60,7 @@ class IsolatedRuntime(ProcessRuntime):
                 if servers & hosts_of(slot) and machine and machine.power is not Power.UP:
                     raise NotReadyYetError(f"the NFS server {slot.name} does not respond")
 
+    @override
     async def start(self, pod: JsonObject, container: JsonObject, attempt: int) -> RunningContainer:
         """Start one container."""
         if self._is_driver_for_bmc(pod):

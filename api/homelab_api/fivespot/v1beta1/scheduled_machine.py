@@ -6,7 +6,7 @@ finalized. See docs/design/schedules.md, and docs/integrations/migrate-from-5-sp
 """
 
 import re
-from typing import TYPE_CHECKING, Annotated, ClassVar, Final
+from typing import TYPE_CHECKING, Annotated, ClassVar, Final, override
 
 from pydantic import Field
 
@@ -458,6 +458,7 @@ class ScheduledMachine(TolerantObject):
         return self.model_copy(update={"status": self.status.model_copy(update={"spot_schedule": answer})})
 
     @classmethod
+    @override
     def _placeholders(cls, metadata: JsonObject, status: JsonObject) -> JsonObject:
         """Keep the slot whose claim the status names, as `<slot>-<hash>`, so that its machine stays on."""
         del metadata

@@ -4,7 +4,7 @@ Requests pass through the full pipeline, including RBAC, fault injection, admiss
 serialized, so callers never share objects with the store.
 """
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, override
 from urllib.parse import quote
 
 import orjson
@@ -41,6 +41,7 @@ class LocalClient(ApiClient):
         quoted = quote(path, safe="/:%")
         return ApiRequest(method, quoted, encode_query(query), headers, data, impersonation_headers={}, user=self._user)
 
+    @override
     async def request(
         self,
         method: str,
@@ -68,6 +69,7 @@ class LocalClient(ApiClient):
             data = b"".join([chunk async for chunk in response.stream])
         return ClientResponse(response.status, tuple(response.headers), data)
 
+    @override
     async def _stream(self, path: str, query: Query) -> AsyncIterator[bytes]:
         request = self._build_request("GET", path, query, body=None, content_type="", accept="application/json")
         response = await self._handle(request)

@@ -2,7 +2,7 @@
 
 import base64
 import json
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from homelab_api.core import Pod, Secret
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
@@ -52,6 +52,7 @@ class ClusterAutoscalerScenario(Scenario):
             manager_flags=(f"--grpc-address=127.0.0.1:{self._grpc_port}",),
         )
 
+    @override
     def run_steps(self, client: Client, endpoints: SandboxEndpoints) -> None:
         """Create the pool, start the autoscaler, and scale up and down."""
         slots = [pool.slot(number, endpoints.bmc) for number in range(1, self._options.machines + 1)]
@@ -64,15 +65,18 @@ class ClusterAutoscalerScenario(Scenario):
             if self._options.kills:
                 self._finish_kills(client, killer, min_completed_claims=_PODS)
 
+    @override
     def add_examples(self, client: Client) -> None:
         """Give the last machine a schedule."""
         schedule = pool.office_schedule(self._machines[-1]["name"], self._clock.now())
         client.create_json(ScheduledMachine, schedule, pool.NAMESPACE)
 
+    @override
     def report(self, outcome: ScenarioResult) -> RenderableType:
         """Return the timeline, the power commands and the saving."""
         return autoscaling_report(outcome, self._options.time_factor)
 
+    @override
     def commands(self, outcome: ScenarioResult) -> Sequence[str]:
         """Return commands for exploring the pool."""
         return (

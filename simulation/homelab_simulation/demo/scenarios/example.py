@@ -2,7 +2,7 @@
 
 from functools import partial
 from itertools import pairwise
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, override
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Job, Pod
@@ -39,6 +39,7 @@ _GAME: Final = Process(pid=1, comm=b"steam", cmdline=b"steam")
 class ExampleScenario(ExamplePlayer):
     """Plays the use case that `--example` names."""
 
+    @override
     def play(self) -> None:
         """Run its steps."""
         USE_CASES[self._options.example](self)

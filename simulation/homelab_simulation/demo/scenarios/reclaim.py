@@ -7,7 +7,7 @@ on the workstation.
 import json
 import subprocess
 import sys
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from rich.box import SIMPLE_HEAD
 from rich.console import Group as Lines
@@ -75,6 +75,7 @@ class ReclaimScenario(Scenario):
         self._step_delays: dict[ReclaimStep, float] = {}
         """Seconds from the start of the game to each step of the reclaim."""
 
+    @override
     def run_steps(self, client: Client, endpoints: SandboxEndpoints) -> None:
         """Run a workload, reclaim and return the machine, and check that no power command was sent."""
         self._start_workload(client, endpoints)
@@ -87,6 +88,7 @@ class ReclaimScenario(Scenario):
             raise CommandError("a power command was sent to the reclaimed machine")
         self._screen.step(f"The workstation is running {PODS} pods again. It was never powered off")
 
+    @override
     def report(self, outcome: ScenarioResult) -> RenderableType:
         """Return a chart of the reclaim's steps and the power ledger."""
         return Lines(
@@ -97,6 +99,7 @@ class ReclaimScenario(Scenario):
             power_commands_section(outcome.endpoints),
         )
 
+    @override
     def commands(self, outcome: ScenarioResult) -> Sequence[str]:
         """Return commands for repeating and inspecting a reclaim."""
         del outcome

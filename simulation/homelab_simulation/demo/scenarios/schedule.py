@@ -6,7 +6,7 @@ forward. All processes keep running and learn the new time from the API server's
 
 import json
 from datetime import timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from rich.console import Group as Lines
 from rich.text import Text
@@ -64,6 +64,7 @@ class ScheduleScenario(Scenario):
             manager_flags=("--grpc-address=",),  # Disables the provider, as there is no Cluster Autoscaler.
         )
 
+    @override
     def run_steps(self, client: Client, endpoints: SandboxEndpoints) -> None:
         """Create the schedule, then open and close its window.
 
@@ -77,6 +78,7 @@ class ScheduleScenario(Scenario):
             if self._options.kills:
                 self._finish_kills(client, killer, min_completed_claims=1)
 
+    @override
     def report(self, outcome: ScenarioResult) -> RenderableType:
         """Return the power commands that the machine received, and a chart of the weekly schedule."""
         scheduled_machine = _schedule(outcome.snapshot)
@@ -88,6 +90,7 @@ class ScheduleScenario(Scenario):
             Text(f"\nNow: {describe_next_change(calendar, timestamp=now, override=None, now=now)}."),
         )
 
+    @override
     def commands(self, outcome: ScenarioResult) -> Sequence[str]:
         """Return commands for exploring the schedule."""
         today = outcome.snapshot.at.astimezone(workstation.ZONE)

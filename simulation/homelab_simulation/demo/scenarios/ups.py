@@ -3,7 +3,7 @@
 The NUT server is a stand-in that runs in this process. The operator reads it as it reads a real one.
 """
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from rich.console import Group as Lines
 from rich.text import Text
@@ -52,6 +52,7 @@ class UpsScenario(Scenario):
             manager_flags=("--grpc-address=", f"--ups-server={self._ups.address}"),
         )
 
+    @override
     def run_steps(self, client: Client, endpoints: SandboxEndpoints) -> None:
         """Power on one machine of each pool, cut the power, and restore it."""
         with self._ups:
@@ -60,6 +61,7 @@ class UpsScenario(Scenario):
             self._cut_power(client)
             self._restore_power(client)
 
+    @override
     def report(self, outcome: ScenarioResult) -> RenderableType:
         """Return the timeline of each machine and the power commands that the machines received."""
         return Lines(
@@ -68,6 +70,7 @@ class UpsScenario(Scenario):
             power_commands_section(outcome.endpoints),
         )
 
+    @override
     def commands(self, outcome: ScenarioResult) -> Sequence[str]:
         """Return commands for exploring the pools."""
         del outcome

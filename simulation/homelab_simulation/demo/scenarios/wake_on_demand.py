@@ -1,6 +1,6 @@
 """The default demo scenario. A pending pod wakes the only machine with a GPU, which powers off when it is idle."""
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from homelab_api import names
 from homelab_api.core import Pod
@@ -45,6 +45,7 @@ class WakeOnDemandScenario(Scenario):
         ]
         super().__init__(options, directory, children, screen, machines=machines, manager_flags=("--grpc-address=",))
 
+    @override
     def run_steps(self, client: Client, endpoints: SandboxEndpoints) -> None:
         """Create the pool, run the pod and wait until its machine is off again."""
         idle_timeout = pool.format_duration(_IDLE_SECONDS / self._options.time_factor)
@@ -57,15 +58,18 @@ class WakeOnDemandScenario(Scenario):
             if self._options.kills:
                 self._finish_kills(client, killer, min_completed_claims=1)
 
+    @override
     def add_examples(self, client: Client) -> None:
         """Give the last machine a schedule."""
         schedule = pool.office_schedule(self._machines[-1]["name"], self._clock.now())
         client.create_json(ScheduledMachine, schedule, pool.NAMESPACE)
 
+    @override
     def report(self, outcome: ScenarioResult) -> RenderableType:
         """Return the timeline, the power commands and the saving."""
         return autoscaling_report(outcome, self._options.time_factor)
 
+    @override
     def commands(self, outcome: ScenarioResult) -> Sequence[str]:
         """Return commands for exploring the pool."""
         del outcome

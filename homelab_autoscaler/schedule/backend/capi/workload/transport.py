@@ -9,7 +9,7 @@ import socket
 import ssl
 import threading
 import weakref
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, override
 
 import urllib3
 
@@ -26,6 +26,7 @@ _MAX_RESPONSE_BYTES: Final = 16 * 1024 * 1024
 class _UncompressedPool(urllib3.HTTPSConnectionPool):
     """Never decompresses a response, which would bypass the size limit."""
 
+    @override
     def urlopen(self, *args: Any, **kwargs: Any) -> urllib3.BaseHTTPResponse:
         kwargs["decode_content"] = False
         return super().urlopen(*args, **kwargs)
@@ -46,12 +47,14 @@ class GuardedTransport(Transport):
         class GuardedSocket(ssl.SSLSocket):
             received = 0
 
+            @override
             def sendall(self, *args: Any) -> None:
                 self.received = 0
                 with lock:
                     sockets.add(self)
                 super().sendall(*args)
 
+            @override
             def recv_into(self, *args: Any) -> int:
                 if self.received > _MAX_RESPONSE_BYTES or deadline.remaining(clock) == 0:
                     raise OSError("the response is too large or too slow")
@@ -79,6 +82,7 @@ class GuardedTransport(Transport):
                 # `SSLSocket.shutdown` would turn off TLS first, and another thread could then send plain text.
                 socket.socket.shutdown(entry, socket.SHUT_RDWR)
 
+    @override
     def close(self) -> None:
         """Close all connections, including those in use, and reject new requests."""
         super().close()
