@@ -28,6 +28,7 @@ from homelab_autoscaler.slot.boot.record import DevicePower, Origin, Outcome, St
 from homelab_autoscaler.slot.boot.transitions import next_record
 from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.slot.lock import read_lock
+from homelab_autoscaler.slot.power_test import find_active_test
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -73,7 +74,7 @@ class BootObserver:
             self._find_missing_device,
             self._find_check_answer,
             self._find_wake,
-            self._find_release,
+            self._find_end_of_holds,
             self._find_reclaim,
             self._find_power_cut,
         ):
@@ -254,7 +255,7 @@ class BootObserver:
         self.has_served_wake = True
         return events.Woken(self._now)
 
-    def _find_release(self) -> events.Event | None:
+    def _find_end_of_holds(self) -> events.Event | None:
         snapshot, boot = self._snapshot, self.boot
         off, claim, began_at = snapshot.keep_off, snapshot.owning_claim, boot.began_at
         if began_at is None:
@@ -270,7 +271,8 @@ class BootObserver:
         deleted_at = released_at if claim and is_deleted_by_user(claim) else None
         is_deleted = deleted_at is not None and deleted_at >= max(began_at, boot.kept_since or began_at)
         is_forced = snapshot.is_shedding or snapshot.has_kill_switch_on or force_end(off, boot, snapshot.now)
-        return events.HoldsEnd(self._now) if is_deleted or is_forced else None
+        is_tested = find_active_test(snapshot.slot, snapshot.now) is not None
+        return events.HoldsEnd(self._now) if is_deleted or is_forced or is_tested else None
 
     def _find_reclaim(self) -> events.Event | None:
         reclaim = self._snapshot.reclaim

@@ -100,7 +100,7 @@ def test_workstation_stays_on_when_its_owner_powers_it_on_directly_after_a_shutd
     pool.define(machine, driver=True, killIfCommands=["comm:e2e-game"])
     pool.create_claim(machine)
     pool.until_ready(machine)
-    pool.delete_claim(machine)
+    installation.command("off", machine.name, IN_POOLS)  # Without an activity check, nothing else powers it off.
     shutdown_jobs = f"{JOBS}?labelSelector={names.LABEL_JOB_TYPE}={names.JOB_TYPE_SHUTDOWN}"
     cluster.until(
         "the Job has succeeded", lambda: any(condition_is(job, "Complete") for job in cluster.items(shutdown_jobs))
@@ -120,9 +120,9 @@ def test_workstation_stays_on_when_its_owner_powers_it_on_directly_after_a_shutd
 
 
 @pytest.mark.kubelet
-def test_workstation_stays_on_while_its_kubelet_is_missing(pool, installation, cluster, machines):
+def test_machine_keeps_its_power_while_its_kubelet_is_missing(pool, installation, cluster, machines):
     machine = machines[0]
-    pool.define(machine, driver=True, killIfCommands=["comm:e2e-game"])
+    pool.define(machine, driver=True)
     pool.create_claim(machine)
     pool.until_ready(machine)
     machine.run("systemctl stop kubelet")
@@ -130,13 +130,11 @@ def test_workstation_stays_on_while_its_kubelet_is_missing(pool, installation, c
 
     pool.delete_claim(machine)
 
-    cluster.until("the slot reports it", lambda: condition_is(pool.slot(machine), "NeedsHuman"))
     cluster.until("the claim is gone", lambda: not pool.claims(machine))
     assert (machine.is_on(), pool.commands(machine)) == (True, ["on"])
-    machine.run("systemctl start kubelet")  # This is still the operator's boot.
+    machine.run("systemctl start kubelet")  # This is still the same boot.
     cluster.until("the machine is off", lambda: not machine.is_on())
     pool.until_off(machine)
-    assert not condition_is(pool.slot(machine), "NeedsHuman")
     assert pool.commands(machine) == ["on", "off"]
     installation.doctor()
 

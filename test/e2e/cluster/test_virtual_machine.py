@@ -32,6 +32,7 @@ RESET_GUEST = f"""
 rm -rf /home/autoscaler/.ssh /etc/sudoers.d/homelab-autoscaler /run/wake-on /var/lib/e2e-volume {SHUTDOWN_HOOK}
 rm -rf /home/homelab-check/.ssh /etc/sudoers.d/homelab-check /var/lib/systemd/linger/alice /etc/homelab-autoscaler
 rm -f /etc/systemd/system/*.wants/kubelet-after-sleep* /etc/systemd/system/*.wants/wake-on-lan*
+rm -f /etc/systemd/system/*.wants/e2e-disk-check*
 systemctl stop 'e2e-rsync*'
 pkill -KILL --full '^(/usr/bin/sleep|sleep|/var/tmp/e2e-game) 1d' || true
 if [ -e {KUBELET_CONFIG}.original ]; then
@@ -55,6 +56,22 @@ systemd-run --collect --unit=e2e-rsync rsync --bwlimit=1 -e 'ssh -i /run/e2e-key
 DROP_IN = "/etc/homelab-autoscaler/activity.d/film"
 ADD_LATE_USE = f"""
 echo 'mkdir /run/e2e-asked && echo idle || echo in use: a film has begun' | install -D /dev/stdin {DROP_IN}
+"""
+# This delays the next boot by more than a boot window, before the network is up.
+ADD_DISK_CHECK = """
+cat >/etc/systemd/system/e2e-disk-check.service <<EOF
+[Unit]
+DefaultDependencies=no
+After=local-fs.target
+Before=sysinit.target network-pre.target
+[Service]
+Type=oneshot
+ExecStart=sleep 840
+ExecStart=touch /run/e2e-disk-checked
+[Install]
+WantedBy=sysinit.target
+EOF
+systemctl --quiet enable e2e-disk-check
 """
 LOGIND = "busctl call org.freedesktop.login1"
 LOGIN = "root used a terminal in the last hour"
@@ -222,6 +239,23 @@ def test_ipmi_forces_power_off_only_when_the_shutdown_hangs(bmc, init, pool, ins
     assert wait_until_off(pool, guest) == "unpowered"
     assert (bmc.verbs(), failed_jobs(cluster)) == (["stop", "start", "stop", "kill"], [])
     installation.doctor()
+
+
+@pytest.mark.vm
+def test_boot_that_outlasts_its_window_keeps_its_power(bmc, init, pool, installation, cluster, guest, workload):
+    init(*ipmi_flags(bmc), "--set=ipmi.hardAfterSeconds=120")
+    guest.run(ADD_DISK_CHECK)
+    assert unclaim(pool, guest) == "shutdown"
+
+    workload.set_replicas(1)
+    cluster.until("the boot has failed", lambda: pool.slot(guest)["status"]["displayStatus"] == "Problem")
+    cluster.until("the silence is reported", lambda: condition_is(pool.slot(guest), "PowerUnknown"))
+    assert f"off {guest.name} --force" in " ".join(installation.command("explain", guest.name).split())
+    cluster.until("the pod runs", workload.running)
+
+    guest.run("test -e /run/e2e-disk-checked")
+    assert bmc.verbs() == ["stop", "start"]
+    cluster.until("the problem has ended", lambda: pool.slot(guest)["status"]["displayStatus"] == "On")
 
 
 @pytest.mark.vm

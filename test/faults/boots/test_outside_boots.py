@@ -168,3 +168,11 @@ def test_boot_stores_who_caused_it_and_how_it_ended(cluster):
     assert boot.woken_by.startswith("a user")
     assert boot.last_request == boot.woken_by
     assert boot.since <= boot.idle_since <= boot.command.at
+
+
+def test_boot_of_a_power_test_does_not_delay_the_next_power_off(cluster):
+    cluster.add_machine(slot=CHECK, boot_seconds=5)
+    set_on(cluster)
+    assert "passed" in run_cli(cluster, "power test m --yes")
+    run_cli(cluster, "auto m")
+    wait_for_power(cluster, "off", 240)
