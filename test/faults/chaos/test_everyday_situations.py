@@ -11,6 +11,7 @@ from virtual.ups import BATTERY, MAINS, UPS_SPEC
 
 from homelab_api import names
 from homelab_api.core import Pod
+from homelab_api.v2alpha1 import NodeReclaim
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.actions.modes import wake_until
@@ -24,8 +25,8 @@ class Home:
 
     def __init__(self, cluster, kind):
         self.cluster, self.user = cluster, Actor(cluster.client, cluster.clock)
-        button = {"manualPowerOn": {"keepFor": "2h"}} if kind == "gpu" else {}
-        cluster.apply_group(wakeOnDemand={}, ups=UPS_SPEC, **button)
+        button = {"keepFor": "2h"} if kind == "gpu" else None
+        cluster.apply_group(wakeOnDemand={}, ups=UPS_SPEC, manualPowerOn=button)
         if kind == "nas":
             cluster.add_standalone_machine()
             cluster.scripts.counters["m"] = Counters()
@@ -130,8 +131,21 @@ def test_pc_that_steam_has_reclaimed_stays_off_after_its_owner_shuts_it_down(clu
 def test_power_cut_leaves_a_pc_on_that_its_owner_has_started(cluster):
     home = Home(cluster, "pc")
     cluster.press_power_button()
+    cluster.scripts.use["m"].login = "alice is logged in"
     home.at("09:10").cluster.ups.report(BATTERY)
-    assert home.at("09:20").is_on()
+    assert home.at("09:30").is_on()
+
+
+def test_window_borrows_a_pc_from_its_owner_only_after_the_pool_has_resumed(cluster):
+    home = Home(cluster, "pc")
+    cluster.press_power_button()
+    cluster.scripts.use["m"].login = "alice is logged in"
+    home.schedule("09:05", "11:00")
+    home.at("09:02").cluster.ups.report(BATTERY)
+    home.at("09:10").cluster.ups.report(MAINS)
+    assert home.at("09:14").cluster.get(NodeReclaim, "m") is not None
+    assert home.at("09:17").cluster.get(NodeReclaim, "m") is None
+    assert cluster.commands() == ["on"]
 
 
 def test_wake_for_is_refused_just_after_a_power_cut_and_the_earlier_one_counts_again(cluster):

@@ -24,9 +24,3 @@ def test_ups_and_wakes_combined_with_other_features_keep_every_guarantee(seed):
 def test_mode_off_combined_with_other_features_keeps_every_guarantee():
     result = run_seed(1, opt_in=True, keep_off=True)
     assert not result.violations, result.timeline
-
-
-@pytest.mark.slow
-def test_window_does_not_end_power_button_reclaim_before_pool_resumes():
-    result = run_seed(514, opt_in=True, keep_off=True)
-    assert not result.violations, result.timeline

@@ -1,8 +1,7 @@
 """Forged status fields and hostile text from a node.
 
 Writing a status needs its own RBAC permission (see docs/security/hardening.md). Power decisions rely on which claims,
-nodes and
-Jobs exist. A forged status can therefore make a boot fail, but cannot keep a machine powered on.
+nodes and Jobs exist. A forged status can therefore make a boot fail, but cannot keep a machine powered on.
 """
 
 import pytest
@@ -46,13 +45,11 @@ def claim_in_phase(cluster, phase):
 
 
 @pytest.mark.parametrize(("phase", "forged"), FORGED_CLAIM_STATUSES, ids=case_id)
-def test_forged_claim_status_powers_on_once_per_claim_and_does_not_leave_machine_on(cluster, phase, forged):
+def test_forged_claim_status_powers_on_once_and_does_not_leave_machine_on(cluster, phase, forged):
     claim = claim_in_phase(cluster, phase)
     cluster.client.patch(NodeClaim, "c", "lab", MergePatch({"status": forged}), subresource="status")
     cluster.run(120)
-    # The user's request outlives a finished claim, and the next claim boots a machine that is not up.
-    is_boot_abandoned = phase == "booting" and forged.get("phase") == "completed"
-    assert cluster.commands() == (["on", "on"] if is_boot_abandoned else ["on"])
+    assert cluster.commands() == ["on"]  # The next claim waits for the boot that a finished claim has begun.
     found = cluster.refetch(claim)
     if found is not None and not found.deleting:
         cluster.client.delete(NodeClaim, "c", "lab")

@@ -130,7 +130,7 @@ def has_unrecorded_claim(cluster, name):
 
 
 def is_settled(cluster, name):
-    """Return True if the power state matches the claims, or the slot reports PowerUnknown."""
+    """Return True if the power state matches the claims. A machine without a Node may stay on."""
     slot, claims = cluster.slot(name), [claim for claim in cluster.claims() if claim.slot_name == name]
     if any(not job.finished for job in cluster.jobs() if job.name.startswith(f"{name}-")):
         return False
@@ -139,7 +139,7 @@ def is_settled(cluster, name):
         (claim,) = active
         return not claim.deleting and claim.phase == "ready" and claim.committed and cluster.power(name) == "up"
     return (
-        (cluster.power(name) == "off" or cluster.condition(slot, "PowerUnknown") is not None)
+        (cluster.power(name) == "off" or cluster.node(name) is None)
         and not any(claim.committed for claim in claims)
         and names.ANNOTATION_LOCK not in slot.metadata.annotations
     )

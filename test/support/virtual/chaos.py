@@ -1,9 +1,6 @@
 """Random manual changes to the operator's objects, as kubectl, cleanup tools or policies might make them.
 
 Each action removes or rewrites an object or its metadata, restarts the operator, or denies some requests for a while.
-No action removes the last record of a machine's requested power state, because the operator could not recover from
-that. Such a record is a pending shutdown without a claim, a claim without a pending shutdown, or the only trace of a
-shutdown that was just sent.
 """
 
 import contextlib
@@ -19,7 +16,6 @@ from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import ApiError, MergePatch
-from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 from homelab_autoscaler.slot.unreadable import why_unreadable
 
@@ -155,9 +151,9 @@ class ChaosMonkey:
         return f"{field} of claim {claim.name} are removed"
 
     def _pick_claim(self, slot: str) -> Any:
-        """Pick a claim that has the finalizer, but only if the slot also records a pending shutdown."""
+        """Pick a claim that has the finalizer."""
         candidates = [claim for claim in self._claims(slot) if claim.committed]
-        return self._rng.choice(candidates) if candidates and self._has_pending_shutdown(slot) else None
+        return self._rng.choice(candidates) if candidates else None
 
     def delete_job(self, slot: str) -> str:
         job = self._pick_job(slot, lambda _: True)
@@ -216,8 +212,6 @@ class ChaosMonkey:
 
     def corrupt_annotation(self, slot: str) -> str:
         keys = [key for key in self._annotations(slot) if key.startswith(_OUR_PREFIXES)]
-        if not self._can_lose_pending_shutdown(slot):
-            keys = [key for key in keys if key != Boot.annotation]
         if not keys:
             return ""
         key = self._rng.choice(keys)
@@ -229,12 +223,7 @@ class ChaosMonkey:
 
     def replace_slot(self, slot: str) -> str:
         """Simulate `kubectl replace` with the original manifest."""
-        values = self._annotations(slot)
-        if (
-            not values
-            or not self._can_lose_pending_shutdown(slot)
-            or self._pick_job(slot, lambda job: "-shutdown-" in job.name) is None
-        ):
+        if not self._annotations(slot) or self._pick_job(slot, lambda job: "-shutdown-" in job.name) is None:
             return ""
         self.lost_shutdown_records.add(slot)
         self._patch(Node, slot, {"metadata": {"annotations": None, "finalizers": None}})
@@ -282,12 +271,6 @@ class ChaosMonkey:
 
     def _annotations(self, slot: str) -> dict[str, str]:
         return dict(self._cluster.slot(slot).metadata.annotations)
-
-    def _has_pending_shutdown(self, slot: str) -> bool:
-        return bool(Boot.read(self._cluster.slot(slot)).claim_uid)
-
-    def _can_lose_pending_shutdown(self, slot: str) -> bool:
-        return not self._has_pending_shutdown(slot) or any(claim.committed for claim in self._claims(slot))
 
     def _annotate(self, slot: str, values: dict[str, Any]) -> None:
         self._patch(Node, slot, {"metadata": {"annotations": values}})

@@ -122,7 +122,9 @@ def with_check(history):
         "operator powered it on": shut_down(release(boot(with_owner()))),
         "user deletes the claim": shut_down(unclaim(boot(with_owner()))),
         "owner returns it": shut_down(reclaim_for_owner(press_button(with_owner())).delete("reclaim", "m", by="")),
-        "schedule with the owner is deleted": shut_down(press_button(in_window(**OWNER)).delete("schedule", "hours")),
+        "schedule with the owner is deleted": shut_down(
+            reclaim_for_owner(press_button(in_window(**OWNER))).delete("reclaim", "m").delete("schedule", "hours")
+        ),
         "off that the operator wrote": shut_down(press_button(with_owner()).store(by=MANAGER, off={})),
     },
     valid={

@@ -58,13 +58,16 @@ class GroundTruthMonitor(Monitor):
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         self._windows.all(entry.at, state)
         yield from self.check(entry, state)
-        if isinstance(entry, PowerChange):
-            if entry.power != "up":
-                self._had_owner.discard(entry.machine)
-        elif isinstance(entry, ObjectChange) and entry.kind == "claim":
+        if isinstance(entry, PowerChange) and entry.power != "up":
+            self._had_owner.discard(entry.machine)
+        if not isinstance(entry, ObjectChange):
+            return
+        if entry.kind == "claim":
             self._on_claim(entry, state)
-        elif isinstance(entry, ObjectChange) and entry.kind == "schedule":
-            self._on_schedule(entry, state)
+        elif entry.kind == "schedule":
+            self._on_schedule(entry)
+        elif entry.kind == "reclaim" and entry.created and entry.after["spec"].get("source") == "PowerButton":
+            self._had_owner.add(entry.name)
 
     def _on_claim(self, entry: ObjectChange, state: ReplayState) -> None:
         claim = entry.after or entry.before or {}
@@ -76,16 +79,13 @@ class GroundTruthMonitor(Monitor):
             if is_required_off(slot, entry.at, state) if is_by_operator(entry, state) else is_by_user:
                 self._ordered_off.add(slot)
 
-    def _on_schedule(self, entry: ObjectChange, state: ReplayState) -> None:
+    def _on_schedule(self, entry: ObjectChange) -> None:
         spec = (entry.after or entry.before or {})["spec"]
-        slot = (spec.get("slotRef") or {}).get("name", "")
         if spec.get("killSwitch"):
-            self._ordered_off.add(slot)
-        if entry.deleted and spec.get("killIfCommands") and state.power.get(slot) == "up":
-            self._had_owner.add(slot)
+            self._ordered_off.add((spec.get("slotRef") or {}).get("name", ""))
 
     def has_owner(self, slot: str, state: ReplayState) -> bool:
-        """Return whether the machine has an owner, or had one through a schedule that was deleted during this boot."""
+        """Return whether the machine has an owner, or was reclaimed for one in this boot. A schedule can be deleted."""
         return slot in self._had_owner or has_owner_now(slot, state)
 
     def is_power_off_ordered(self, slot: str, state: ReplayState) -> bool:

@@ -68,12 +68,12 @@ def standalone_falls_asleep(pool: VirtualPool, machine: str) -> None:
     shutdown(pool, machine)
 
 
-def mount_wakes_machine(pool: VirtualPool, machine: str) -> None:
+def mount_wakes_machine(pool: VirtualPool, machine: str, seconds: float = 90) -> None:
     """A pod mounts a share, which keeps the machine on beyond the idle timeout."""
     volumes = [{"name": "share", "nfs": {"server": f"{machine}.lan", "path": "/"}}]
     create_pending_pod(pool.client, "backup", pool.namespace, nodeName="node-worker", volumes=volumes)
     pool.until("ready", lambda: pool.slot(machine).status.phase == "ready")
-    pool.pass_time(90)
+    pool.pass_time(seconds)
     assert pool.power(machine) == "up"
     pool.client.delete(Pod, "backup", pool.namespace, grace_period=0)
 
@@ -81,7 +81,7 @@ def mount_wakes_machine(pool: VirtualPool, machine: str) -> None:
 def load_is_measured(pool: VirtualPool, machine: str) -> None:
     """The idle timeout is shorter than the measurement, so the power-off waits after its baseline."""
     pool.counters[machine] = Counters()
-    mount_wakes_machine(pool, machine)
+    mount_wakes_machine(pool, machine, 660)  # The baseline that follows the boot expires.
     pool.pass_time(110)
     assert pool.power(machine) == "up"
 

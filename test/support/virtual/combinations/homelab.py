@@ -24,6 +24,7 @@ from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.requests import StoredRequests
 from kube_sandbox.apimachinery import resources
+from virtual.activity import ACTIVITY_CHECK
 from virtual.cluster import NAMESPACE, run_sync
 from virtual.operator import OperatorKilled
 
@@ -101,6 +102,7 @@ class Homelab:
             slot = {
                 **(_COMMANDS if owner == "slot" else {}),
                 **({"circuit": {"name": "desk"}} if on_one_circuit else {}),
+                **({"activityCheck": ACTIVITY_CHECK} if owner and rng.random() < 0.6 else {}),
             }
             machine = Machine(name, owner, rng.random() < 0.35, slot)
             behaviour = {
@@ -111,7 +113,7 @@ class Homelab:
             }
             cluster.add_machine(name, on=machine.running, slot=slot, create_slot=not machine.running, **behaviour)
             self.machines.append(machine)
-            self.note(f"machine {name}: owner={owner or None}, running={machine.running}, {slot}, {behaviour}")
+            self.note(f"machine {name}: owner={owner or None}, running={machine.running}, {[*slot]}, {behaviour}")
         running = [machine.name for machine in self.machines if machine.running]
         cluster.until("the machines have joined", lambda: all(map(self.takes_pods, running)), step=10)
 
@@ -311,9 +313,9 @@ class Homelab:
         return "a user returns it"
 
     def leave(self, machine: Machine) -> str:
-        """End a reclaim: the owner powers the machine off, and returns it if that is not enough."""
+        """The owner powers off a machine that is left on or reclaimed, and returns it if that is not enough."""
         if (reclaim := self.node_reclaim(machine)) is None:
-            return ""
+            return self.power_off(machine) if self.is_left_on(machine) else ""
         ends_when_off = reclaim.spec.source == "PowerButton" and "autoscaler return" not in reclaim.spec.reason
         return self.power_off(machine) if ends_when_off else self.return_machine(machine)
 
@@ -397,6 +399,13 @@ class Homelab:
 
     def node_reclaim(self, machine: Machine) -> NodeReclaim | None:
         return self.cluster.get(NodeReclaim, machine.name)
+
+    def is_left_on(self, machine: Machine) -> bool:
+        """Return whether the machine is drained, and its status shows that it stays on for lack of a check."""
+        if not machine.owner or "activityCheck" in machine.slot or self.takes_pods(machine.name):
+            return False
+        slot = self.cluster.slot(machine.name)
+        return slot is not None and any(delay.reason == "LeftOn" for delay in slot.status.power_off_delays)
 
     def takes_pods(self, machine: str) -> bool:
         node = self.cluster.node(machine)

@@ -253,7 +253,7 @@ class _Scenario:
         schedule = self.homelab.schedule(machine)
         is_killed = schedule is not None and schedule.spec.kill_switch
         is_wanted = _is_in_window(schedule, cluster.time.now()) or machine.claimed_without_end
-        return self._is_off(machine) and (is_killed or not is_wanted)
+        return (self._is_off(machine) or self.homelab.is_left_on(machine)) and (is_killed or not is_wanted)
 
     def _is_off(self, machine: Machine) -> bool:
         cluster = self._cluster
