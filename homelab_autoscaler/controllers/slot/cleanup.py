@@ -14,6 +14,7 @@ from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, has_drain_c
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.operation import rollback
 from homelab_autoscaler.lifecycle.rules import annotation_repair, conditions
+from homelab_autoscaler.lifecycle.rules.earlier_startup import earlier_startup_end
 from homelab_autoscaler.lifecycle.shutdown.monitor import lost_job_changes
 from homelab_autoscaler.lifecycle.step import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.phase import RuleName, matching_rule
@@ -98,6 +99,13 @@ def clear_stale_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
         return result  # The machine may still be powering off.
     deps.locks.clear_stale(snapshot.slot)
     return result | StepResult(conflict.until if conflict else None)
+
+
+def unlock_after_earlier_startup(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Remove the lock that a deleted claim's startup has left, while the next claim waits for that boot."""
+    if earlier_startup_end(snapshot) and not snapshot.unfinished_jobs():
+        deps.locks.clear_stale(snapshot.slot)
+    return CONTINUE
 
 
 def clean_up_powered_off(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

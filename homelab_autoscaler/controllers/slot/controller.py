@@ -136,6 +136,7 @@ def _finish_earlier_work(steps: Steps) -> bool:
         operations.record_finished_job,
         operations.record_missing_shutdown_job,
         operations.uncount_inhibited_job,
+        cleanup.unlock_after_earlier_startup,
     )
 
 

@@ -202,7 +202,8 @@ def _describe_startup(snapshot: SlotSnapshot, conditions: Sequence[Condition]) -
             return Display(DisplayStatus.ON, "")  # The machine was already on, so it does not boot.
     if snapshot.is_running:
         return Display(DisplayStatus.STARTING, _why_unusable(snapshot, conditions))
-    return Display(DisplayStatus.OFF if is_pending else DisplayStatus.STARTING, unanswered_wake(snapshot.slot, claim))
+    status = DisplayStatus.OFF if is_pending and not snapshot.awaits_boot else DisplayStatus.STARTING
+    return Display(status, unanswered_wake(snapshot.slot, claim))
 
 
 def _has_stayed_unusable(snapshot: SlotSnapshot) -> bool:
