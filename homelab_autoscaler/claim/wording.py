@@ -16,7 +16,7 @@ _DESCRIPTIONS: Final[dict[str | None, str]] = {
     Reason.NODE_DELETED: "Cluster Autoscaler no longer needed the machine",
     Reason.CANCELLED_BY_DECREASE: "Cluster Autoscaler cancelled its request",
     Reason.DELETED_BY_HAND: "a user released the machine",
-    Reason.UNCLAIMED: "a user set the machine to auto",
+    Reason.UNCLAIMED: "a user set the machine to auto, or its adoption ended",
     Reason.SCHEDULE_ENDED: "the schedule no longer requested the machine",
     Reason.KILL_SWITCH: "the schedule's kill switch was set",
     Reason.KEPT_OFF: "a user set the machine to off",

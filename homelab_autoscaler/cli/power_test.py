@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 import typer
 
 from homelab_api.core import CoreNode, Job
-from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason, SlotCondition
+from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason, SlotCondition
 from homelab_autoscaler.actions.lookup import find_closed_schedule
 from homelab_autoscaler.claim.availability import AvailabilityInput
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
@@ -254,10 +254,6 @@ class PowerCycleRunner:
         def is_off() -> bool:
             slot_state = self._read_slot_state()
             current = _current_claim(slot_state, claim)
-            claim_conditions = current.status.conditions if current else ()
-            for condition in (*slot_state.slot.status.conditions, *claim_conditions):
-                if condition.type == ClaimCondition.POWER_UNKNOWN and condition.status == "True":
-                    raise CommandError(f"{self._slot.name} may still be on: {condition.message}")
             if error := self._shutdown_error(slot_state, claim):
                 raise CommandError(
                     f"the shutdown Job of {self._slot.name} failed: {error}\nThe operator retries the shutdown. To "
@@ -265,7 +261,8 @@ class PowerCycleRunner:
                 )
             self._print_new_conditions(slot_state.slot)
             confirmed_off = current is None or not current.committed
-            if confirmed_off and self._slot.spec.probe and not Boot.read(slot_state.slot).command.may_take_effect:
+            has_restarted = slot_state.observation.is_running and not self._slot.spec.probe
+            if confirmed_off and not has_restarted and not Boot.read(slot_state.slot).command.may_take_effect:
                 problem = slot_state.observation.unusable_reason or "its claim ended early"
                 raise CommandError(f"{self._slot.name} got no power-off command, because {problem}. Test it again.")
             off_at = self._clock.now() if confirmed_off else None

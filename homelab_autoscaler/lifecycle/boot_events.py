@@ -15,6 +15,7 @@ from homelab_autoscaler.claim.transitions import is_deleted_by_user
 from homelab_autoscaler.lifecycle.jobs.client import runs_power_driver
 from homelab_autoscaler.lifecycle.jobs.command import state_reporting_step, uses_wake_on_lan
 from homelab_autoscaler.lifecycle.jobs.spec import startup_job_name
+from homelab_autoscaler.lifecycle.observation.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.rules import silence
 from homelab_autoscaler.lifecycle.rules.requests import RequestInput
 from homelab_autoscaler.phase.usable import drain_taint_time
@@ -89,10 +90,14 @@ class BootObserver:
         return at is not None
 
     def _find_lost_command(self) -> events.Event | None:
-        """Without a record, an earlier shutdown or the taint that a deleted slot has left shows a possible command."""
+        """Without a record, a shutdown Job, an earlier shutdown or a deleted slot's taint shows a possible command."""
         if self._has_record:
             return None
         drained_at = drain_taint_time(self._node) if self._node and self._snapshot.is_running else None
+        jobs = (job for job in self._snapshot.jobs if job_type(job) == names.JOB_TYPE_SHUTDOWN)
+        ended_at = max(filter(None, map(job_ended_at, jobs)), default=None)
+        if drained_at and ended_at and ended_at >= drained_at:
+            return events.ShutdownEnds(min(ended_at, self._now), Outcome.UNKNOWN)
         was_left_tainted = drained_at and drained_at <= (self._snapshot.slot.metadata.creation_timestamp or self._now)
         is_possible = self.boot.command.may_take_effect or was_left_tainted
         return events.ShutdownEnds(self._now, Outcome.UNKNOWN) if is_possible else None

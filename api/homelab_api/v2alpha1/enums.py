@@ -228,7 +228,6 @@ class ClaimCondition(ConditionType):
     MACHINE_OBSERVED_OFF = "MachineObservedOff", Polarity.NEUTRAL, "NoHeartbeat"
     IDLE = "Idle", Polarity.NEUTRAL
     """Whether wake on demand could release the machine. If False, the message names what keeps the machine on."""
-    POWER_UNKNOWN = "PowerUnknown", Polarity.PROBLEM_IF_TRUE
     NEEDS_HUMAN = "NeedsHuman", Polarity.PROBLEM_IF_TRUE
     PROTECTED = "Protected", Polarity.PROBLEM_IF_TRUE
     LOCKED = "Locked", Polarity.NOTICE_IF_TRUE, "LockUnreadable"

@@ -125,6 +125,7 @@ def _begin_event(snapshot: SlotSnapshot) -> ShutdownBegins:
         return event
     idle = claim.condition(ClaimCondition.IDLE)
     idle_since = idle.last_transition_time if idle and idle.status == "True" else claim.metadata.deletion_timestamp
+    idle_since = idle_since and min(idle_since, snapshot.now.replace(microsecond=0))
     return replace(event, last_request=abbreviate(describe_requester(claim), MAX_TEXT_LENGTH), idle_since=idle_since)
 
 

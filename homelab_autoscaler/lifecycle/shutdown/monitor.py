@@ -97,6 +97,9 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
     job = snapshot.unrecorded_shutdown_job
     if job is None or job.name != end.job_name or (lock is not None and lock.kind != LockKind.SCALE_DOWN):
         return
+    stored = snapshot.shutdown_progress
+    if stored.job_name == job.name and stored.ended_at and not stored.in_progress:
+        return  # The cache still has a Job that has timed out.
     result, ended_at = ctx.deps.pods.driver_exit(job), min(job_ended_at(job) or snapshot.now, snapshot.now)
     if job.succeeded:
         # After a failed pod, the Job's next pod may have found the effect of the first pod's command.
@@ -104,7 +107,7 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
     else:
         outcome = Outcome.NOT_SENT if end.never_ran else Outcome.UNKNOWN
     event = ShutdownEnds(ended_at, outcome, end.last_error, end.failure)
-    progress = replace(snapshot.shutdown_progress, job_name=job.name).ended(ended_at, outcome, end.failure)
+    progress = replace(stored, job_name=job.name).ended(ended_at, outcome, end.failure)
     annotations = progress.changes_to(slot) | _activity_changes(ctx, slot, job)
     if not _has_booted_since(snapshot, ended_at):
         annotations |= changes_for(slot, _with_evidence(ctx, snapshot, event, result) if job.succeeded else event)

@@ -303,11 +303,11 @@ def store_check_and_ask_device(boot: Boot, event: CheckEnds) -> Boot:
 def store_shutdown_cause(boot: Boot, event: ShutdownBegins) -> Boot:
     """Store the cause and the last request."""
     command = replace(boot.command, cause=event.cause, refused_at=None, node_before=event.node_before)
-    if not event.is_retry:
-        command = replace(command, error="", failure=None)
+    if event.is_retry:
+        return replace(boot, command=command)
     if event.last_request:
         boot = replace(boot, last_request=event.last_request, idle_since=event.idle_since)
-    return replace(boot, command=command)
+    return replace(boot, command=replace(command, error="", failure=None))
 
 
 def store_refusal(boot: Boot, event: ShutdownEnds) -> Boot:
