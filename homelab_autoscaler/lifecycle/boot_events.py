@@ -258,7 +258,7 @@ class BootObserver:
             self._has_come(snapshot.now + timedelta(seconds=self._deps.heartbeats.poll_seconds))
             return None
         self.has_served_wake = True
-        return events.Woken(self._now)
+        return events.WakeWhileUp(self._now)
 
     def _find_end_of_holds(self) -> events.Event | None:
         snapshot, boot = self._snapshot, self.boot

@@ -52,7 +52,7 @@ if TYPE_CHECKING:
 
 
 def reconcile_slot(steps: Steps) -> bool:
-    """Run the stages in order. Return whether to report the result."""
+    """Run the stages in order, and return whether to report the result. A stage returns True to stop the later ones."""
     snapshot = steps.snapshot
     if steps.run(_sync_saved_settings):
         return False
@@ -156,7 +156,7 @@ def _tidy_up_and_probe(steps: Steps) -> None:
 
 
 def _report(steps: Steps) -> None:
-    # The guards come before `restore_protected_node`, so that a drain can first report its abort.
+    # This follows `_operate`, so that a drain can report its abort before the Node is restored.
     steps.run(cleanup.restore_protected_node)
     steps.run(partial(status.write, result=steps.result), finalizer.clear_abandon_annotation)
 

@@ -51,7 +51,7 @@ class Answer(Enum):
 
 @dataclass(frozen=True)
 class StartupAnswered(Event):
-    """The Job of a startup has succeeded. `device` is what "already on" proves."""
+    """The Job of a startup has succeeded. `device` is `ON` if the answer "already on" is reliable."""
 
     answer: Answer
     device: DevicePower
@@ -160,7 +160,7 @@ class CommandExpires(Event):
 
 
 @dataclass(frozen=True)
-class Woken(Event):
+class WakeWhileUp(Event):
     """A user has run `wake` for a machine that is already on."""
 
 

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 _NO_NODE: Final = "none"
 _POWERED_OFF: Final = "PoweredOff"
-"""With this reason, the heartbeat does not count as stopped, so the Node is not deleted. The device may be wrong."""
+"""The Ready reason that keeps the Node from being deleted, because the device's report may be wrong."""
 
 
 class Evidence(Enum):

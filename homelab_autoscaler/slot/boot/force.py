@@ -13,7 +13,7 @@ _TIME_LIMIT: Final = timedelta(minutes=15)
 
 
 def force_end(off: Off | None, boot: Boot, now: datetime) -> datetime | None:
-    """Return when the force ends unless a command is sent. None after its shutdown, a new boot or that time."""
+    """Return when `--force` expires, or None if it is not active. Each power-off command restarts the time limit."""
     if off is None or (forced_at := off.forced_at) is None:
         return None
     command_at = max(boot.command.at or forced_at, forced_at)

@@ -102,7 +102,7 @@ class ShutdownCause(StrEnum):
     KILL_SWITCH = "KillSwitch"
     """The kill switch of its schedule is on."""
     POWER_CUT = "PowerCut"
-    """Its pool is shed."""
+    """A power cut shuts down its pool."""
     POWER_TEST = "PowerTest"
     """A power test is running."""
 
@@ -130,7 +130,7 @@ class PowerOffCommand:
     """The value of `Boot.command`."""
 
     outcome: Outcome = Outcome.NOT_SENT
-    """`Sent`, `Unknown` or `AlreadyOff`. Absent if no command was sent, which never replaces an earlier outcome."""
+    """`Sent`, `Unknown` or `AlreadyOff`. Absent if no command was sent. Such a Job keeps an earlier outcome."""
     _: KW_ONLY
     cause: ShutdownCause | None = None
     """Why the last drain began."""
@@ -151,7 +151,7 @@ class PowerOffCommand:
     is_repeated: Flag = False
     """The machine stayed on after an earlier Job had succeeded."""
     is_stopping: Flag = False
-    """A startup may follow at once, although Kubernetes has not noticed the power-off yet."""
+    """Kubernetes has not noticed the power-off yet, so the Node's status is outdated. A startup may follow at once."""
 
     @property
     def may_take_effect(self) -> bool:
@@ -218,7 +218,7 @@ class Boot(RecordWithDefaults):
     failed_at: Time | None = None
     """When its last boot failed. A startup for a new request removes this."""
     device: DevicePower | None = None
-    """What the power device has reported since then. Absent until it was asked."""
+    """The power device's last report since the machine stopped responding. Absent until it was asked."""
     device_at: Time | None = None
     """When the device answered, or since when its answer is needed."""
     checked_at: Time | None = None

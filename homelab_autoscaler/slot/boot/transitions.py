@@ -26,7 +26,7 @@ from homelab_autoscaler.slot.boot.events import (
     StartupAnswered,
     StartupNotSent,
     StartupSent,
-    Woken,
+    WakeWhileUp,
 )
 from homelab_autoscaler.slot.boot.record import (
     RESTART_WINDOW,
@@ -91,7 +91,7 @@ def has_command(boot: Boot, _event: Event) -> bool:
     return boot.command.may_take_effect
 
 
-def has_successful_command(boot: Boot, _event: Event) -> bool:
+def has_earlier_job_succeeded(boot: Boot, _event: Event) -> bool:
     """A shutdown Job has succeeded."""
     return boot.command.succeeded
 
@@ -121,7 +121,7 @@ def is_confirmed_by_device(_boot: Boot, event: ShutdownEnds) -> bool:
     return bool(event.last_heartbeat)
 
 
-def has_succeeded(_boot: Boot, event: ShutdownEnds) -> bool:
+def has_job_succeeded(_boot: Boot, event: ShutdownEnds) -> bool:
     """The Job has succeeded."""
     return event.outcome in {Outcome.SENT, Outcome.ALREADY_OFF}
 
@@ -310,7 +310,7 @@ def store_shutdown_cause(boot: Boot, event: ShutdownBegins) -> Boot:
     return replace(boot, command=replace(command, error="", failure=None))
 
 
-def store_refusal(boot: Boot, event: ShutdownEnds) -> Boot:
+def store_unsent_command(boot: Boot, event: ShutdownEnds) -> Boot:
     """Store the error."""
     failed_jobs = boot.command.failed_jobs + 1
     command = replace(boot.command, refused_at=event.at, error=event.error, failure=event.failure)
@@ -347,13 +347,13 @@ def store_command_and_ask_device(boot: Boot, event: ShutdownEnds) -> Boot:
     return replace(store_command(boot, event), device=None, device_at=event.at)
 
 
-def keep_on(boot: Boot, event: Woken) -> Boot:
+def keep_on(boot: Boot, event: WakeWhileUp) -> Boot:
     """Request the machine for `keepFor`."""
     return replace(boot, kept_since=event.at)
 
 
 def end_holds(boot: Boot, event: HoldsEnd) -> Boot:
-    """End what the boot keeps on."""
+    """End `keepFor`, the time to log in and the wait after a restart."""
     is_reclaim_due = boot.is_reclaim_due and not event.cancels_reclaim
     return replace(boot, kept_since=None, has_grace=False, is_reclaim_due=is_reclaim_due)
 
@@ -399,56 +399,56 @@ DOWN: Final = (OFF, STARTING, SILENT, NO_KUBELET)
 
 # fmt: off
 TRANSITIONS: Final = tuple(Transition(*row) for row in (
-    # Event           From                     Condition                 To          Change
-    (StartupSent,     ANY,                     is_repeat_of_outstanding, None,       nothing),
-    (StartupSent,     (SILENT, NO_KUBELET),    is_reported_on,           None,       store_startup),
-    (StartupSent,     ANY,                     None,                     STARTING,   store_startup),
+    # Event           From                       Condition                  To          Change
+    (StartupSent,     ANY,                       is_repeat_of_outstanding,  None,       nothing),
+    (StartupSent,     (SILENT, NO_KUBELET),      is_reported_on,            None,       store_startup),
+    (StartupSent,     ANY,                       None,                      STARTING,   store_startup),
 
-    (StartupNotSent,  DOWN,                    is_for_other_claim,       None,       nothing),
-    (StartupNotSent,  (STARTING,),             may_have_been_on,         SILENT,     forget_startup),
-    (StartupNotSent,  (STARTING,),             None,                     OFF,        forget_startup),
-    (StartupNotSent,  DOWN,                    None,                     None,       forget_startup),
+    (StartupNotSent,  DOWN,                      is_for_other_claim,        None,       nothing),
+    (StartupNotSent,  (STARTING,),               may_have_been_on,          SILENT,     forget_startup),
+    (StartupNotSent,  (STARTING,),               None,                      OFF,        forget_startup),
+    (StartupNotSent,  DOWN,                      None,                      None,       forget_startup),
 
-    (StartupAnswered, (STARTING,),             was_already_on,           SILENT,     end_startup),
-    (StartupAnswered, (SILENT, NO_KUBELET),    was_already_on,           None,       end_startup),
-    (StartupAnswered, DOWN,                    was_off,                  STARTING,   store_that_it_was_off),
-    (StartupAnswered, DOWN,                    None,                     None,       store_answer),
+    (StartupAnswered, (STARTING,),               was_already_on,            SILENT,     end_startup),
+    (StartupAnswered, (SILENT, NO_KUBELET),      was_already_on,            None,       end_startup),
+    (StartupAnswered, DOWN,                      was_off,                   STARTING,   store_that_it_was_off),
+    (StartupAnswered, DOWN,                      None,                      None,       store_answer),
 
-    (BootFails,       (STARTING, SILENT),      None,                     SILENT,     store_failed_boot),
+    (BootFails,       (STARTING, SILENT),        None,                      SILENT,     store_failed_boot),
 
-    (NewBoot,           ANY,                     command_reaches_new_boot, STOPPING,   begin_boot_with_command),
-    (NewBoot,           ANY,                     None,                     UP,         begin_boot),
+    (NewBoot,         ANY,                       command_reaches_new_boot,  STOPPING,   begin_boot_with_command),
+    (NewBoot,         ANY,                       None,                      UP,         begin_boot),
 
-    (Responds,        ANY,                     has_command,              STOPPING,   end_silence),
-    (Responds,        ANY,                     None,                     UP,         end_silence),
+    (Responds,        ANY,                       has_command,               STOPPING,   end_silence),
+    (Responds,        ANY,                       None,                      UP,         end_silence),
 
-    (GoesSilent,      (STOPPING,),             has_successful_command,   OFF,        store_expected_silence),
-    (GoesSilent,      RESPONDING,              None,                     SILENT,     store_silence),
-    (GoesSilent,      DOWN,                    None,                     None,       accept_node_status),
+    (GoesSilent,      (STOPPING,),               has_earlier_job_succeeded, OFF,        store_expected_silence),
+    (GoesSilent,      RESPONDING,                None,                      SILENT,     store_silence),
+    (GoesSilent,      DOWN,                      None,                      None,       accept_node_status),
 
-    (DeviceReports,   (OFF, SILENT, NO_KUBELET), reports_off,            OFF,        store_device_power),
-    (DeviceReports,   (OFF,),                  reports_on,               SILENT,     store_unexpected_power),
-    (DeviceReports,   (SILENT, NO_KUBELET),    None,                     None,       store_device_power),
+    (DeviceReports,   (OFF, SILENT, NO_KUBELET), reports_off,               OFF,        store_device_power),
+    (DeviceReports,   (OFF,),                    reports_on,                SILENT,     store_unexpected_power),
+    (DeviceReports,   (SILENT, NO_KUBELET),      None,                      None,       store_device_power),
 
-    (CheckEnds,       (SILENT, NO_KUBELET),    has_answered,             NO_KUBELET, store_check),
-    (CheckEnds,       (NO_KUBELET,),           None,                     SILENT,     store_check_and_ask_device),
-    (CheckEnds,       (SILENT,),               None,                     None,       store_check),
+    (CheckEnds,       (SILENT, NO_KUBELET),      has_answered,              NO_KUBELET, store_check),
+    (CheckEnds,       (NO_KUBELET,),             None,                      SILENT,     store_check_and_ask_device),
+    (CheckEnds,       (SILENT,),                 None,                      None,       store_check),
 
-    (ShutdownBegins,  ANY,                     None,                     None,       store_shutdown_cause),
+    (ShutdownBegins,  ANY,                       None,                      None,       store_shutdown_cause),
 
-    (ShutdownEnds,    ANY,                     sent_nothing,             None,       store_refusal),
-    (ShutdownEnds,    RESPONDING,              is_confirmed_by_device,   OFF,        store_power_off),
-    (ShutdownEnds,    RESPONDING,              None,                     STOPPING,   store_command),
-    (ShutdownEnds,    DOWN,                    has_succeeded,            OFF,        store_power_off),
-    (ShutdownEnds,    (SILENT, NO_KUBELET),    None,                     SILENT,     store_command_and_ask_device),
-    (ShutdownEnds,    (OFF, STARTING),         None,                     None,       store_command),
+    (ShutdownEnds,    ANY,                       sent_nothing,              None,       store_unsent_command),
+    (ShutdownEnds,    RESPONDING,                is_confirmed_by_device,    OFF,        store_power_off),
+    (ShutdownEnds,    RESPONDING,                None,                      STOPPING,   store_command),
+    (ShutdownEnds,    DOWN,                      has_job_succeeded,         OFF,        store_power_off),
+    (ShutdownEnds,    (SILENT, NO_KUBELET),      None,                      SILENT,     store_command_and_ask_device),
+    (ShutdownEnds,    (OFF, STARTING),           None,                      None,       store_command),
 
-    (CommandExpires,        ANY,                     has_command,              UP,         forget_command),
+    (CommandExpires,  ANY,                       has_command,               UP,         forget_command),
 
-    (Woken,           (UP,),                   None,                     None,       keep_on),
-    (HoldsEnd,        ANY,                     None,                     None,       end_holds),
-    (Reclaimed,       ANY,                     None,                     None,       end_due_reclaim),
-    (PowerCutChanges, ANY,                     None,                     None,       store_power_cut),
+    (WakeWhileUp,     (UP,),                     None,                      None,       keep_on),
+    (HoldsEnd,        ANY,                       None,                      None,       end_holds),
+    (Reclaimed,       ANY,                       None,                      None,       end_due_reclaim),
+    (PowerCutChanges, ANY,                       None,                      None,       store_power_cut),
 ))
 # fmt: on
 

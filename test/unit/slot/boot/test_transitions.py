@@ -25,7 +25,7 @@ from homelab_autoscaler.slot.boot.events import (
     StartupAnswered,
     StartupNotSent,
     StartupSent,
-    Woken,
+    WakeWhileUp,
 )
 from homelab_autoscaler.slot.boot.record import (
     Boot,
@@ -106,7 +106,7 @@ EVENTS = {
     "shutdown-already-off": ShutdownEnds(NOW, Outcome.ALREADY_OFF),
     "shutdown-confirmed": ShutdownEnds(NOW, Outcome.SENT, last_heartbeat="time", is_stopping=True),
     "outlasts": CommandExpires(NOW),
-    "woken": Woken(NOW),
+    "woken": WakeWhileUp(NOW),
     "released": HoldsEnd(NOW, cancels_reclaim=True),
     "reclaimed": Reclaimed(NOW),
     "power-cut": PowerCutChanges(NOW, was_shed=True),
@@ -249,9 +249,9 @@ def test_outside_boot_leads_to_only_one_reclaim():
 
 
 def test_wake_keeps_a_running_machine_on_without_a_reclaim():
-    boot = after(UP, Responds(NOW, has_owner=True), Woken(NOW))
+    boot = after(UP, Responds(NOW, has_owner=True), WakeWhileUp(NOW))
     assert (boot.kept_since, boot.is_reclaim_due) == (NOW, False)
-    assert after(SILENT, Woken(NOW)) == SILENT
+    assert after(SILENT, WakeWhileUp(NOW)) == SILENT
 
 
 RESTARTS = {
