@@ -9,6 +9,8 @@ from virtual.request_hooks import RequestHook
 from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import NodeClaim, NodeReclaim
+from homelab_autoscaler.actions import modes
+from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -19,7 +21,8 @@ def start_up(cluster):
 
 
 def shut_down(cluster):
-    cluster.delete_claim(cluster.claim_and_wait_until_ready())
+    cluster.claim_and_wait_until_ready()
+    modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None)
 
 
 def leave_cluster(cluster):

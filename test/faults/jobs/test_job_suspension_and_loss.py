@@ -208,11 +208,11 @@ def test_deleting_copied_job_keeps_running_shutdown_open(cluster):
 
 
 @pytest.mark.parametrize(
-    ("interference", "commands"), [("none", []), ("annotate", []), ("unsuspend", ["off"]), ("delete", ["off"])]
+    ("interference", "may_have_run"), [("none", False), ("annotate", False), ("unsuspend", True), ("delete", True)]
 )
 @pytest.mark.matrix
-def test_job_that_changes_while_its_boot_is_cancelled_needs_a_shutdown_if_it_may_have_run(
-    cluster, interference, commands
+def test_job_that_changes_while_its_boot_is_cancelled_is_awaited_if_it_may_have_run(
+    cluster, interference, may_have_run
 ):
     cluster.add_machine()
     crash_before_unsuspend(cluster)
@@ -232,7 +232,7 @@ def test_job_that_changes_while_its_boot_is_cancelled_needs_a_shutdown_if_it_may
     )
     cluster.run(10)
     assert cluster.get(Job, job.name) is None
-    assert cluster.commands() == commands
+    assert (cluster.commands(), cluster.phase(claim) != "gone") == ([], may_have_run)
 
 
 def test_startup_job_suspended_by_another_controller_is_deleted_and_reported_on_the_claim(cluster):

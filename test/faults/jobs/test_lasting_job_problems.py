@@ -81,8 +81,10 @@ def request_startup(cluster, cause):
 @pytest.mark.matrix
 @pytest.mark.parametrize("cause", [SECRET, KEY, CONFIG_MAP, IMAGE, UNSCHEDULABLE, DENIED])
 def test_startup_problem_outlasts_its_request_and_a_restart(cluster, cause):
-    cluster.delete_claim(request_startup(cluster, cause))
-    expect_cause_for(cluster, cause, 40)
+    claim = request_startup(cluster, cause)
+    cluster.run(25)  # Until then, a pod that is being created may be about to start, so its boot is awaited.
+    cluster.delete_claim(claim)
+    expect_cause_for(cluster, cause, 40, step=4)
     cluster.restart()
     expect_cause_for(cluster, cause, 20)
     fix_jobs(cluster)
@@ -144,13 +146,13 @@ def test_activity_check_problem_stays_while_the_machine_is_requested_again(clust
     cluster.add_machine(slot=redfish_slot_spec("m") | {"activityCheck": ACTIVITY_CHECK}, boot_seconds=5)
     claim = cluster.claim_and_wait_until_ready()
     break_jobs(cluster, cause, "query")
-    cluster.delete_claim(claim)
+    cluster.delete_claim(claim, "DeletedByHand")
     wait_for_cause(cluster, cause)
     expect_cause_for(cluster, cause, 200, step=10)
     claim = cluster.create_manual_claim("again")
     expect_cause_for(cluster, cause, 200, step=10)
     fix_jobs(cluster)
-    cluster.delete_claim(claim)
+    cluster.delete_claim(claim, "DeletedByHand")
     cluster.until("off", lambda: cluster.power() == "off", within=400, step=5)
     expect_no_problem(cluster)
 

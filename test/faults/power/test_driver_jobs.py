@@ -16,6 +16,8 @@ from homelab_api import names
 from homelab_api.core import Job, Pod
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim, SlotCondition
+from homelab_autoscaler.actions import modes
+from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.doctor.devices import check_mac_addresses
 from homelab_autoscaler.doctor.state import DoctorState, DoctorTarget
 from homelab_autoscaler.lifecycle.probes import DEBUG_PROBE_PREFIX, MAC_PROBE_PREFIX
@@ -23,6 +25,7 @@ from homelab_autoscaler.power.result import ExitCode, PowerResult
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.probe_record import ProbeRecord
 from homelab_autoscaler.views.detail import MachineDetailReader
@@ -48,6 +51,15 @@ def script_driver_result(cluster, action, code, message, seconds=0.5, **fields):
     cluster.set_power_script(action, "m", commands_sent=0, code=code, seconds=seconds, result=result)
 
 
+def is_reported_silent(cluster):
+    condition = cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN)
+    return condition is not None and condition.reason == "NotResponding"
+
+
+def force_off(cluster):
+    modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
+
+
 def shutdown_jobs(cluster):
     created = [write.name for write in cluster.writes() if (write.resource, write.verb) == ("jobs", "create")]
     return [name for name in created if "shutdown" in name]
@@ -55,7 +67,7 @@ def shutdown_jobs(cluster):
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(("status", "is_readable"), [(504, False), (400, True)])
-def test_machine_that_boots_despite_an_error_reply_is_powered_off_again(
+def test_machine_that_boots_despite_an_error_reply_is_powered_off_once_it_responds(
     redfish_cluster, monkeypatch, status, is_readable
 ):
     claim, forward = redfish_cluster.create_claim(), DriverRun._request
@@ -70,13 +82,17 @@ def test_machine_that_boots_despite_an_error_reply_is_powered_off_again(
     redfish_cluster.make_unbootable("m")
     redfish_cluster.until("failed", lambda: redfish_cluster.phase(claim) == "failed", within=900)
     has_failed = True
-    redfish_cluster.until("off", lambda: is_off_and_idle(redfish_cluster), within=1800)
+    redfish_cluster.until("reported", lambda: is_reported_silent(redfish_cluster), within=900, step=10)
+    assert "off" not in job_commands(redfish_cluster)
+    redfish_cluster.make_bootable("m")
+    redfish_cluster.call_in_loop(redfish_cluster.simulated_machine("m").reboot)
+    redfish_cluster.until("off", lambda: is_off_and_idle(redfish_cluster), within=300)
     assert job_commands(redfish_cluster)[:2] == ["on", "off"]
 
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("pod_exists", [True, False])
-def test_new_leader_skips_shutdown_only_if_pod_proves_no_command_was_sent(redfish_cluster, pod_exists):
+def test_new_leader_forgets_a_startup_only_if_pod_proves_no_command_was_sent(redfish_cluster, pod_exists):
     """Only the pod of a finished Job can prove that no command was sent."""
     script_driver_result(redfish_cluster, "on", CREDENTIALS_CODE, "refused", seconds=30)
     claim = redfish_cluster.create_claim()
@@ -92,10 +108,10 @@ def test_new_leader_skips_shutdown_only_if_pod_proves_no_command_was_sent(redfis
         lambda: redfish_cluster.phase(claim) == "failed" and not redfish_cluster.refetch(claim).committed,
         within=900,
     )
-    assert len(shutdown_jobs(redfish_cluster)) == (0 if pod_exists else 1)
+    assert (Boot.read(redfish_cluster.slot()).startup is None, shutdown_jobs(redfish_cluster)) == (pod_exists, [])
 
 
-def test_deleted_claim_of_unreachable_machine_ends_after_one_shutdown_attempt(redfish_cluster):
+def test_claim_of_unreachable_machine_ends_after_one_forced_shutdown_attempt(redfish_cluster):
     redfish_cluster.make_unbootable("m")
     script_driver_result(redfish_cluster, "off", ExitCode.UNREACHABLE, "no response")
     claim = redfish_cluster.create_claim()
@@ -103,10 +119,10 @@ def test_deleted_claim_of_unreachable_machine_ends_after_one_shutdown_attempt(re
         "command sent",
         lambda: "on" in job_commands(redfish_cluster) and all(job.finished for job in redfish_cluster.jobs()),
     )
-    redfish_cluster.delete_claim(claim)
-    redfish_cluster.until("gone", lambda: redfish_cluster.phase(claim) == "gone", within=600)
+    force_off(redfish_cluster)
+    redfish_cluster.until("gone", lambda: redfish_cluster.phase(claim) == "gone", within=800, step=20)
     assert len(shutdown_jobs(redfish_cluster)) == 1
-    assert redfish_cluster.condition(redfish_cluster.slot(), SlotCondition.POWER_UNKNOWN)
+    assert redfish_cluster.slot().status.display_status == "Problem"
 
 
 def retarget_slot(cluster, configured_with, action):
@@ -261,13 +277,12 @@ def test_device_is_probed_after_a_boot_and_again_only_if_it_contradicts(interval
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("answer", "keeps_node", "count"), [("off", False, 1), ("on", False, 2), ("on", True, 1)])
+@pytest.mark.parametrize(("answer", "sleep", "count"), [("off", None, 1), ("on", None, 3), ("on", "keepNode", 1)])
 @pytest.mark.matrix
-def test_device_on_after_shutdown_is_mismatch_unless_machine_may_sleep(answer, keeps_node, count):
+def test_device_on_after_shutdown_is_mismatch_unless_machine_may_sleep(answer, sleep, count):
     with VirtualCluster(settings=Settings(probe_after=60)) as cluster:
         cluster.start()
-        cluster.apply_group(nodeObjects="Keep" if keeps_node else "Auto")
-        cluster.add_machine(slot=redfish_slot_spec("m"), boot_seconds=2)
+        cluster.add_machine(slot=redfish_slot_spec("m", sleep=sleep), boot_seconds=2)
         for action in ("on", "off"):
             cluster.set_power_script(action, "m")
         script_driver_result(cluster, "query", 0, f"redfish: the machine is {answer}", power_state=answer)
@@ -275,7 +290,7 @@ def test_device_on_after_shutdown_is_mismatch_unless_machine_may_sleep(answer, k
         cluster.delete_claim(claim)
         cluster.run(200)
         assert probe_count(cluster) == count
-        assert bool(cluster.condition(cluster.slot(), SlotCondition.POWER_MISMATCH)) == (count == 2)
+        assert bool(cluster.condition(cluster.slot(), SlotCondition.POWER_MISMATCH)) == (count > 1)
 
 
 @pytest.mark.slow
@@ -317,21 +332,21 @@ def test_powered_on_machine_that_never_joins_is_reported_as_possibly_hung(redfis
     claim = redfish_cluster.create_claim()
     redfish_cluster.until("failed", lambda: redfish_cluster.phase(claim) == "failed", within=600)
     assert "already on. The machine may be hung" in redfish_cluster.refetch(claim).status.message
-    redfish_cluster.run(60)
-    assert redfish_cluster.condition(redfish_cluster.slot(), "NeedsHuman").reason == "LeftRunning"
+    redfish_cluster.until("reported", lambda: is_reported_silent(redfish_cluster), within=400, step=30)
     assert job_commands(redfish_cluster) == [], "the operator did not power the machine on"
 
-    redfish_cluster.delete_claim(claim, "DeletedByHand")
+    force_off(redfish_cluster)
     redfish_cluster.until("off", lambda: is_off_and_idle(redfish_cluster), within=600)
-    assert not redfish_cluster.condition(redfish_cluster.slot(), "NeedsHuman")
+    assert not is_reported_silent(redfish_cluster)
 
 
 @pytest.mark.exhaustive
-def test_hung_machine_that_the_operator_powered_on_is_powered_off(redfish_cluster):
+def test_hung_machine_that_the_operator_powered_on_is_reported_and_stays_on(redfish_cluster):
     claim = redfish_cluster.claim_and_wait_until_ready()
     redfish_cluster.set_behaviour("m", kubelet_hung=True)
     redfish_cluster.until("gone", lambda: redfish_cluster.reason(claim) == "MachineGone", within=1200, step=30)
-    redfish_cluster.until("off", lambda: redfish_cluster.power() == "off", within=600, step=10)
+    redfish_cluster.run(600)
+    assert (job_commands(redfish_cluster), is_reported_silent(redfish_cluster)) == (["on"], True)
 
 
 @pytest.mark.exhaustive
@@ -390,25 +405,25 @@ def test_driver_pod_prefers_operator_node_to_avoid_image_pull(redfish_cluster):
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
-    ("code", "state", "label", "power", "shutdowns"),
+    ("code", "state", "label", "power", "may_have_started"),
     [
-        (0, "on", "on", ("True", "DeviceReportsOn"), 0),
-        (0, "off", "off", ("False", "DeviceReportsOff"), 0),
-        (CREDENTIALS_CODE, None, "authentication failed", ("Unknown", "NotQueried"), 0),
-        (UNCONFIRMED_CODE, None, "not confirmed", ("Unknown", "NotConfirmed"), 1),
+        (0, "on", "on", ("True", "DeviceReportsOn"), True),
+        (0, "off", "off", ("False", "DeviceReportsOff"), True),
+        (CREDENTIALS_CODE, None, "authentication failed", ("Unknown", "NotQueried"), False),
+        (UNCONFIRMED_CODE, None, "not confirmed", ("Unknown", "NotConfirmed"), True),
     ],
 )
-def test_driver_result_sets_the_power_condition_and_decides_on_a_shutdown(
-    redfish_cluster, code, state, label, power, shutdowns
+def test_driver_result_sets_the_power_condition_and_the_record_of_the_startup(
+    redfish_cluster, code, state, label, power, may_have_started
 ):
     script_driver_result(redfish_cluster, "on", code, "redfish: a text", power_state=state)
-    redfish_cluster.set_power_script("off", "m", hangs=True)
+    redfish_cluster.set_power_script("query", "m", commands_sent=0, hangs=True)
     redfish_cluster.run(1)
     assert power_condition(redfish_cluster) == ("Unknown", "NotQueried")
     claim = redfish_cluster.create_claim()
     redfish_cluster.run(10)
     assert redfish_cluster.phase(claim) == ("failed" if code else "booting")
-    assert len(shutdown_jobs(redfish_cluster)) == shutdowns
+    assert (bool(Boot.read(redfish_cluster.slot()).startup), shutdown_jobs(redfish_cluster)) == (may_have_started, [])
     redfish_cluster.restart()
     redfish_cluster.run(1)
     (found,) = (entry for entry in redfish_cluster.slot().status.conditions if entry.type == SlotCondition.POWER)

@@ -5,7 +5,6 @@ from typing import NamedTuple
 import pytest
 from virtual.queries import is_off_and_idle
 
-from homelab_api import names
 from homelab_api.v2alpha1 import Group, NodeReclaim
 from homelab_autoscaler.monitoring.energy import energy_families
 from homelab_autoscaler.power.result import PowerResult
@@ -161,35 +160,26 @@ def _reclaim_machine(cluster):
     cluster.run(30)
 
 
-def _cancel_boot_that_never_joins(cluster):
-    cluster.set_behaviour("m", join_refused=True)
-    cluster.set_power_script("off", "m", commands_sent=0, code=1)
-    claim = cluster.create_claim()
-    cluster.run(30)
-    cluster.delete_claim(claim)
-    return claim
-
-
-def _leave_shutdown_unconfirmed(cluster):
-    claim = _cancel_boot_that_never_joins(cluster)
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone", step=10)
-
-
-def _abandon_machine(cluster):
-    claim = _cancel_boot_that_never_joins(cluster)
-    cluster.annotate(claim, {names.ANNOTATION_ABANDON: claim.uid})
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone", step=10)
-
-
-@pytest.mark.parametrize("scenario", [_reclaim_machine, _leave_shutdown_unconfirmed, _abandon_machine])
-@pytest.mark.matrix
-def test_machine_with_unknown_power_state_counts_as_neither_on_nor_saving(cluster, scenario):
+def test_reclaimed_machine_counts_as_neither_on_nor_saving(cluster):
     cluster.add_machine(slot=WATTS)
-    scenario(cluster)
+    _reclaim_machine(cluster)
     on, saved, unknown = seconds_by_state(cluster)
     cluster.run(300)
     assert seconds_by_state(cluster) == (on, saved, unknown + 300)
     assert energy(cluster).watts_now is None
+    assert cluster.slot().status.last_claim.energy.on_seconds == pytest.approx(on, abs=2)
+
+
+@pytest.mark.exhaustive
+def test_silent_machine_whose_device_cannot_tell_counts_as_off(cluster):
+    cluster.add_machine(slot=WATTS, join_refused=True)
+    claim = cluster.create_claim()
+    cluster.run(30)
+    cluster.delete_claim(claim)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", step=10)
+    on, saved, unknown = seconds_by_state(cluster)
+    cluster.run(300)
+    assert seconds_by_state(cluster) == (on, saved + 300, unknown)
     assert cluster.slot().status.last_claim.energy.on_seconds == pytest.approx(on, abs=2)
 
 

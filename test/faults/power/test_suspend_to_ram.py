@@ -10,6 +10,8 @@ from virtual.queries import job_commands
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.actions import modes
+from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.phase.usable import drain_taint_time
 from homelab_autoscaler.runtime import InvalidError
 
@@ -128,7 +130,8 @@ def test_owner_keeps_a_machine_whose_kubelet_restarts_on_resume(cluster, node_ob
     cluster.apply_group(nodeObjects=node_objects)
     slot = redfish_slot_spec("m", sleep="restart") | {"killIfCommands": ["game"]}
     cluster.add_machine(slot=slot, boot_seconds=5, suspends=True, restarts_kubelet=True)
-    cluster.delete_claim(cluster.claim_and_wait_until_ready(), "DeletedByHand")
+    cluster.claim_and_wait_until_ready()
+    modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None)
     cluster.run(600)
     cluster.press_power_button()
     cluster.run(100)

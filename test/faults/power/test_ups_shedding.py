@@ -168,8 +168,6 @@ def test_shedding_leaves_machine_and_claim_alone(cluster, cause):
         cluster.run(5)
         cluster.press_power_button()
         cluster.run(30)
-        cluster.apply_schedule(schedule=ALL_DAY)
-        wait_until_ready(cluster, within=400)
     else:
         boot(cluster, slot=WORKSTATION)
     if cause == "reclaimed":
@@ -299,7 +297,7 @@ def test_failing_shutdown_is_retried_with_pauses_and_claim_returns(cluster, powe
         cut_power(cluster)
     report(cluster, LOW_BATTERY, 500)
     jobs = {write.name for write in cluster.writes() if write.resource == "jobs" and "shutdown" in write.name}
-    assert len(jobs) == (5 if power == "up" else 1), "one Job every two minutes, while the machine runs"
+    assert len(jobs) == (5 if power == "up" else 3), "one Job every two minutes, with a backoff for a silent machine"
     report(cluster, MAINS)
     wait_until_ready(cluster, within=650)  # The failed script may have sent its command.
 

@@ -6,6 +6,8 @@ from capi.cluster import CapiCluster
 from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode, Pod
 from homelab_api.v2alpha1 import NodeReclaim
+from homelab_autoscaler.actions import modes
+from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.cli.commands.doctor import run_checks
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck
 from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
@@ -89,7 +91,8 @@ def test_missing_pod_is_reported_after_its_start_time_until_a_pod_is_ready(clust
 @pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.parametrize("ending", ["power off", "reclaim"])
-def test_image_pull_error_is_reported_while_the_machine_needs_an_agent(cluster, claim, ending):
+@pytest.mark.usefixtures("claim")
+def test_image_pull_error_is_reported_while_the_machine_needs_an_agent(cluster, ending):
     create_agent_pod(cluster)
     cluster.run(5)
     break_agent_image(cluster)
@@ -100,7 +103,7 @@ def test_image_pull_error_is_reported_while_the_machine_needs_an_agent(cluster, 
         body = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}
         cluster.client.create_json(NodeReclaim, body, "lab")
     else:
-        cluster.delete_claim(claim)
+        modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None)
     cluster.until("cleared", lambda: reported(cluster) is None, within=300, step=5)
     assert nodes_in_metric(cluster) == []
 

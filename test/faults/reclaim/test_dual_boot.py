@@ -3,6 +3,7 @@
 from datetime import timedelta
 
 import pytest
+from virtual.activity import ACTIVITY_CHECK
 from virtual.cluster import NAMESPACE
 from virtual.drivers import redfish_slot_spec
 from virtual.queries import is_off_and_idle, job_commands
@@ -23,9 +24,8 @@ OWNED = {"killIfCommands": ["steam"]}
 ALL_DAY = {"windows": [{"from": "08:00", "to": "20:00"}]}
 
 
-def is_reported(cluster):
-    condition = cluster.condition(cluster.slot(), "NeedsHuman")
-    return condition is not None and condition.reason == "KubeletMissing"
+def status(cluster):
+    return cluster.slot().status.display_status
 
 
 def reboot(cluster, *, with_kubelet):
@@ -36,20 +36,18 @@ def reboot(cluster, *, with_kubelet):
 @pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.parametrize("power", [{}, redfish_slot_spec("m")], ids=["script", "redfish"])
-def test_window_never_powers_off_other_system_and_report_lasts_until_kubelet_appears(cluster, power):
+def test_window_never_powers_off_other_system_and_reports_it_only_while_it_is_requested(cluster, power):
     cluster.add_machine(slot=OWNED | power, boot_seconds=3, on=True, never_boots=True)
     cluster.apply_schedule(schedule={"windows": [{"from": "09:01", "to": "09:10"}]})
-    cluster.until("reported", lambda: is_reported(cluster), within=600, step=10)
+    cluster.until("reported", lambda: status(cluster) == "Problem", within=600, step=10)
     assert cluster.slot().status.last_claim.phase == "failed"
     cluster.restart()
-    for _ in range(30):
-        cluster.run(30)
-        assert is_reported(cluster)
+    cluster.run(900)
+    assert status(cluster) == ("On" if power else "Off")
     assert not any(claim.holds_machine for claim in cluster.claims())
 
     reboot(cluster, with_kubelet=True)
     cluster.run(30)
-    assert not is_reported(cluster)
     assert cluster.get(NodeReclaim, "m").spec.source == "PowerButton"
     assert "off" not in cluster.commands()
 
@@ -102,9 +100,12 @@ def test_claim_ends_without_power_off_while_kubelet_is_missing(cluster, end_clai
     if kubelet.endswith("deleted"):
         cluster.client.delete(CoreNode, "node-m")
     end_claim(cluster, claim)
-    cluster.until("done", lambda: is_reported(cluster), within=900, step=10)
+
+    def has_ended():
+        return claim.uid not in [other.uid for other in cluster.claims() if other.holds_machine]
+
+    cluster.until("the claim has ended", has_ended, within=900, step=10)
     cluster.run(30)
-    assert claim.uid not in [other.uid for other in cluster.claims() if other.holds_machine]
     assert "off" not in cluster.commands()
 
 
@@ -114,14 +115,15 @@ def test_claim_ends_without_power_off_while_kubelet_is_missing(cluster, end_clai
 @pytest.mark.parametrize("delay", ["drain", "image pull"])
 def test_shutdown_is_aborted_if_owner_starts_other_system_before_its_command(cluster, delay, delete_node):
     cluster.add_machine(slot=OWNED, boot_seconds=3)
-    claim = cluster.claim_and_wait_until_ready()
+    cluster.claim_and_wait_until_ready()
     if delay == "drain":
         cluster.create_pod("db")
         cluster.create_pdb("db", {"app": "db"})
         cluster.run(5)
     else:
         cluster.set_power_script("off", "m", image_missing=True)
-    cluster.delete_claim(claim)
+    modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None)
+    cluster.until("drain", lambda: cluster.node().spec.unschedulable, within=10)
     cluster.run(5)
     reboot(cluster, with_kubelet=False)
     if delete_node:
@@ -130,7 +132,7 @@ def test_shutdown_is_aborted_if_owner_starts_other_system_before_its_command(clu
     cluster.set_power_script("off", "m")
     cluster.run(150)
     assert job_commands(cluster) == ["on"]
-    assert is_reported(cluster)
+    assert status(cluster) == ("Off" if delay == "drain" else "Problem")  # The missing image is still reported.
     assert cluster.claims() == []
     assert names.ANNOTATION_LOCK not in cluster.slot().metadata.annotations
 
@@ -139,42 +141,39 @@ def test_shutdown_is_aborted_if_owner_starts_other_system_before_its_command(clu
 @pytest.mark.matrix
 @pytest.mark.parametrize("end_claim", [unclaim, force_delete])
 def test_machine_that_is_released_during_its_boot_is_powered_off_once_it_joins(cluster, end_claim):
-    cluster.add_machine(slot=OWNED, boot_seconds=100)
+    cluster.apply_group(wakeOnDemand={"idleTimeout": "1m"})
+    cluster.add_machine(slot=OWNED | {"activityCheck": ACTIVITY_CHECK}, boot_seconds=100)
     claim = cluster.create_claim()
     cluster.run(20)
     end_claim(cluster, claim)
     cluster.run(60)
     assert job_commands(cluster) == ["on"]
     cluster.until("off", lambda: is_off_and_idle(cluster), within=400, step=10)
-    assert "NeedsHuman" not in cluster.reasons()
+    assert "PowerUnknown" not in cluster.reasons()
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("resolution", ["claim", "abandon"])
-def test_report_ends_after_owner_has_shut_down_other_system(cluster, resolution):
-    cluster.add_machine(slot=OWNED, boot_seconds=3, on=True, never_boots=True)
-    cluster.create_claim()
-    cluster.until("reported", lambda: is_reported(cluster), step=10)
+def test_machine_is_woken_after_owner_has_shut_down_other_system(cluster):
+    cluster.add_machine(slot=OWNED | {"activityCheck": ACTIVITY_CHECK}, boot_seconds=3, on=True, never_boots=True)
+    claim = cluster.create_claim()
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", step=10)
     cluster.press_power_button()
     cluster.make_bootable("m")
     cluster.run(20)
-    if resolution == "claim":
-        cluster.claim_and_wait_until_ready(call=Call.MANUAL, expires_at=cluster.time.now() + timedelta(minutes=1))
-    else:
-        cluster.annotate(cluster.slot(), {names.ANNOTATION_ABANDON: cluster.slot().uid})
-    cluster.run(180)
-    assert not is_reported(cluster)
-    assert (cluster.power(), cluster.slot().status.display_status) == ("off", "Off")
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL, expires_at=cluster.time.now() + timedelta(minutes=1))
+    assert status(cluster) == "On"
+    cluster.run(780)
+    assert (cluster.power(), status(cluster)) == ("off", "Off")
 
 
 @pytest.mark.slow
 def test_auto_reports_that_power_off_needs_the_kubelet(cluster):
-    cluster.add_machine(slot=OWNED, boot_seconds=3)
+    cluster.add_machine(slot=OWNED | {"activityCheck": ACTIVITY_CHECK}, boot_seconds=3)
     cluster.claim_and_wait_until_ready(call=Call.MANUAL)
     reboot(cluster, with_kubelet=False)
     cluster.run(60)
     messages = modes.set_auto(Actor(cluster.client, cluster.clock), cluster.slot()).messages
-    assert "only if its kubelet is running" in " ".join(messages)
+    assert "only if it responds" in " ".join(messages)
 
 
 @pytest.mark.exhaustive

@@ -9,6 +9,8 @@ from virtual.denials import DENIAL_RESPONSES, RBAC_DENIAL, DenialResponse, Reque
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
 from homelab_api.v2alpha1 import Node, NodeReclaim
+from homelab_autoscaler.actions import modes
+from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.runtime.errors import TransportError
 
@@ -149,7 +151,7 @@ def test_failed_step_is_not_reported_as_done(workstation, step, condition):
 def test_leave_job_waits_for_power_job_that_cannot_be_deleted(workstation):
     cluster = workstation
     cluster.set_power_script("off", "m", seconds=60, commands_sent=0)
-    cluster.delete_claim(cluster.claims()[0], "DeletedByHand")
+    modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None)
     cluster.until("the Job runs", lambda: any(command == "off" for command, _, _ in cluster.scripts.runs))
     denier = fail_requests(cluster, RequestPattern("DELETE", ".*/jobs/.+"))
     request_reclaim(cluster)

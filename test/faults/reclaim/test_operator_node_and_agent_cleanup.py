@@ -8,6 +8,8 @@ from virtual.request_hooks import RequestHook
 from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode, Pod
 from homelab_api.v2alpha1 import Node, NodeReclaim
+from homelab_autoscaler.actions import modes
+from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.reclaim.config_map import config_map_name
 from homelab_autoscaler.runtime import MergePatch
 
@@ -105,9 +107,10 @@ def test_reclaim_cuts_short_grace_period_of_already_evicted_pod(cluster, claim):
 
 
 @pytest.mark.exhaustive
-def test_agent_config_is_deleted_with_its_node(cluster, claim):
+@pytest.mark.usefixtures("claim")
+def test_agent_config_is_deleted_with_its_node(cluster):
     assert agent_config_map(cluster) is not None
-    cluster.delete_claim(claim)
+    modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None)
     cluster.until("its node is gone", lambda: cluster.node() is None)
     cluster.until("ConfigMap deleted", lambda: agent_config_map(cluster) is None, within=30)
 

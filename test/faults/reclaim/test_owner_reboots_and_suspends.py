@@ -1,6 +1,7 @@
 """A machine stays with its owner across a reboot or a suspend."""
 
 import pytest
+from virtual.activity import ACTIVITY_CHECK
 from virtual.cluster import NAMESPACE
 from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.queries import job_commands
@@ -23,11 +24,18 @@ def card(cluster):
         yield
 
 
-def add_pc(cluster, node_objects="Delete", sleep=None, idle_timeout="1m", commands=("steam",)):
-    cluster.apply_group(wakeOnDemand={"idleTimeout": idle_timeout}, nodeObjects=node_objects)
-    slot = {"killIfCommands": commands, "nodeCapacity": CAPACITY} | wake_on_lan_slot_spec(sleep=sleep)
+def add_pc(cluster, node_objects="Delete", sleep=None, idle_timeout="1m", *, has_check=True):
+    pool = {"wakeOnDemand": {"idleTimeout": idle_timeout}, "manualPowerOn": {"keepFor": "2h"}}
+    cluster.apply_group(nodeObjects=node_objects, **pool)
+    slot = {"killIfCommands": ["steam"], "nodeCapacity": CAPACITY} | wake_on_lan_slot_spec(sleep=sleep)
+    slot["activityCheck"] = ACTIVITY_CHECK if has_check else None
     cluster.add_machine(slot=slot, boot_seconds=8, suspends=bool(sleep), restarts_kubelet=sleep == "restart")
     cluster.run(2)
+
+
+def is_left_on(cluster):
+    waiting = cluster.condition(cluster.slot(), "Waiting")
+    return waiting is not None and waiting.reason == "LeftOn" and cluster.node().spec.unschedulable
 
 
 def reclaim(cluster):
@@ -91,13 +99,13 @@ def test_reclaim_outlasts_reboot_and_ends_after_shutdown(cluster):
 @pytest.mark.parametrize(
     "options", [{}, {"node_objects": "Keep"}, {"sleep": "keepNode"}, {"sleep": "restart"}], ids=str
 )
-def test_pod_runs_on_a_machine_that_its_owner_has_suspended_and_the_owner_gets_it_back(cluster, options):
-    use_while_pod_waits(cluster, **options)
+def test_pod_runs_on_a_machine_that_its_owner_has_suspended_and_without_a_check_it_stays_on(cluster, options):
+    use_while_pod_waits(cluster, has_check=False, **options)
     stop(cluster, suspends=True)
     finish_pod(cluster)
     cluster.restart()
-    cluster.until("reclaimed", lambda: reclaim(cluster), within=120, step=5)
-    assert (cluster.power(), job_commands(cluster)) == ("up", ["on"])
+    cluster.until("left on", lambda: is_left_on(cluster), within=120, step=5)
+    assert (cluster.power(), job_commands(cluster), reclaim(cluster)) == ("up", ["on"], None)
 
 
 def test_network_outage_does_not_give_the_operators_boot_to_the_owner(cluster):
@@ -120,26 +128,26 @@ def test_pod_wakes_a_machine_that_its_owner_has_shut_down_during_the_idle_timeou
 
 
 def test_owners_boot_that_a_window_has_taken_and_resumed_is_not_powered_off(cluster):
-    add_pc(cluster)
+    add_pc(cluster, has_check=False)
     power_on(cluster)
     cluster.apply_schedule(schedule={"windows": [{"from": "09:01", "to": "09:08"}]}, gracefulShutdownTimeout="1s")
     cluster.advance_to("09:02")
     stop(cluster, 200, suspends=True)
     assert (cluster.power(), reclaim(cluster)) == ("up", None)
     cluster.advance_to("09:10")
-    assert reclaim(cluster)
+    assert is_left_on(cluster)
     assert (cluster.power(), job_commands(cluster)) == ("up", ["on"])
 
 
 def test_claim_that_user_deletes_during_resume_does_not_power_off(cluster):
-    add_pc(cluster)
+    add_pc(cluster, has_check=False)
     power_on(cluster)
     stop(cluster, suspends=True)
     claim = cluster.create_manual_claim("mine")
     cluster.until("resuming", lambda: cluster.power() != "off")
     cluster.client.delete(type(claim), claim.name, NAMESPACE)
     cluster.run(200)
-    assert reclaim(cluster)
+    assert is_left_on(cluster)
     assert job_commands(cluster) == ["on"]
 
 

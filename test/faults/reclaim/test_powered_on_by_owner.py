@@ -1,8 +1,9 @@
-"""A machine that has an owner stays on unless the operator powered it on, however its claim ends."""
+"""A machine that has an owner is reclaimed once after an outside boot. Without a check, it stays on."""
 
 from datetime import timedelta
 
 import pytest
+from virtual.activity import ACTIVITY_CHECK
 from virtual.cluster import NAMESPACE
 from virtual.drivers import redfish_slot_spec
 from virtual.queries import is_off_and_idle, job_commands
@@ -12,6 +13,8 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import NodeClaim, NodeReclaim
+from homelab_autoscaler.actions import modes
+from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.requests import Off, StoredRequests
@@ -24,6 +27,16 @@ OWNED = {"killIfCommands": ["steam"]}
 def is_left_to_owner(cluster):
     reclaim = cluster.get(NodeReclaim, "m")
     return reclaim is not None and reclaim.spec.source == "PowerButton" and reclaim.status.phase == "Held"
+
+
+def is_left_on(cluster):
+    waiting = cluster.condition(cluster.slot(), "Waiting")
+    is_drained = cluster.node().spec.unschedulable and not any(claim.active for claim in cluster.claims())
+    return waiting is not None and waiting.reason == "LeftOn" and is_drained
+
+
+def set_off(cluster):
+    modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None)
 
 
 def wait_for_ready_claim(cluster):
@@ -75,7 +88,7 @@ def reboot_and_close_window(cluster, claim):
 
 
 def corrupt_record_and_close_window(cluster, claim):
-    cluster.annotate(cluster.slot(), {Boot.annotation: '{"manual": ["no"]}'})
+    cluster.annotate(cluster.slot(), {Boot.annotation: '{"state": ["no"]}'})
     close_window(cluster, claim)
     cluster.run(30)
     cluster.annotate(cluster.slot(), {Boot.annotation: None})  # The fix that the frozen machine's status names.
@@ -97,7 +110,9 @@ def test_owners_machine_is_drained_and_left_on_when_its_claim_ends(cluster, end_
     cluster.create_pod("work")
     cluster.run(2)
     end_claim(cluster, claim)
-    cluster.until("left to its owner", lambda: is_left_to_owner(cluster), within=900, step=5)
+    is_boot_known = end_claim is not corrupt_record_and_close_window  # Otherwise it is a new outside boot.
+    has_ended = is_left_on if is_boot_known else is_left_to_owner
+    cluster.until("left on", lambda: has_ended(cluster), within=900, step=5)
     cluster.run(150)
     assert "eviction" in [write.subresource for write in cluster.writes() if write.name == "work"]
     assert not [claim for claim in cluster.claims() if claim.active]
@@ -142,7 +157,7 @@ def test_explicit_request_powers_off_owners_machine_only_once(cluster, end_claim
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("interruption", ["reboot", "reclaim"])
 def test_machine_that_operator_powered_on_is_powered_off_after_interruption(cluster, interruption):
-    cluster.add_machine(slot=OWNED, boot_seconds=3)
+    cluster.add_machine(slot=OWNED | {"activityCheck": ACTIVITY_CHECK}, boot_seconds=3)
     claim = cluster.claim_and_wait_until_ready()
     if interruption == "reboot":
         cluster.call_in_loop(cluster.simulated_machine("m").reboot)
@@ -164,9 +179,13 @@ def test_machine_that_operator_powered_on_is_powered_off_after_interruption(clus
 @pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.parametrize("by_user", [True, False], ids=["return", "schedule-enabled"])
-def test_only_users_return_allows_power_off_of_owners_machine(cluster, by_user):
-    cluster.add_machine(slot=OWNED, boot_seconds=3, on=True)
+def test_only_users_return_lets_an_earlier_off_apply_to_the_owners_boot(cluster, by_user):
+    cluster.add_machine(slot=OWNED, boot_seconds=3)
     cluster.apply_schedule(schedule={"windows": [{"from": "20:00", "to": "21:00"}]})
+    cluster.run(2)
+    set_off(cluster)
+    cluster.run(2)
+    cluster.press_power_button()
     cluster.until("reclaimed", lambda: is_left_to_owner(cluster), step=5)
     cluster.annotate(cluster.node(), {names.ANNOTATION_RECLAIM_REQUESTED: "true"})
     cluster.run(10)
@@ -177,14 +196,20 @@ def test_only_users_return_allows_power_off_of_owners_machine(cluster, by_user):
         cluster.apply_schedule(schedule={"enabled": True})
     cluster.run(cluster.settings.return_grace + 30)
     assert job_commands(cluster) == (["off"] if by_user else [])
-    assert is_left_to_owner(cluster) is not by_user
+    assert by_user or is_left_on(cluster)
+
+
+def power_on_and_off(cluster):
+    cluster.claim_and_wait_until_ready()
+    set_off(cluster)
+    cluster.until("off", lambda: cluster.power() == "off")
+    modes.set_auto(Actor(cluster.client, cluster.clock), cluster.slot())
 
 
 def shut_down_workstation(cluster, method, **behaviour):
     power = redfish_slot_spec("m", sleep="keepNode" if behaviour.get("suspends") else None)
     cluster.add_machine(slot=OWNED | (power if method == "redfish" else {}), **behaviour)
-    cluster.delete_claim(cluster.claim_and_wait_until_ready())
-    cluster.until("off", lambda: cluster.power() == "off")
+    power_on_and_off(cluster)
 
 
 @pytest.mark.matrix
@@ -207,7 +232,8 @@ def test_power_on_soon_after_shutdown_is_reclaimed_at_once(cluster, suspends, me
     writes_before = len(cluster.writes())
     cluster.press_power_button()
     cluster.until("up", lambda: cluster.power() == "up")
-    cluster.until("reclaimed", lambda: is_left_to_owner(cluster), within=20)
+    may_still_be_stopping = suspends and method == "script"  # A network outage would look the same.
+    cluster.until("reclaimed", lambda: is_left_to_owner(cluster), within=60 if may_still_be_stopping else 20)
     cluster.run(150)
     assert job_commands(cluster) == ["on", "off"]
     nodes = [
@@ -239,9 +265,9 @@ def test_power_on_while_operator_is_down_is_reclaimed(cluster, method, suspends,
 @pytest.mark.exhaustive
 def test_shutdown_is_retried_if_workstation_ignores_it(cluster):
     cluster.add_machine(slot=OWNED, boot_seconds=3)
-    claim = cluster.claim_and_wait_until_ready()
+    cluster.claim_and_wait_until_ready()
     cluster.set_power_script("off", "m", commands_sent=0)
-    cluster.delete_claim(claim)
+    set_off(cluster)
     cluster.run(60)
     cluster.set_power_script("off", "m")
     cluster.until("off", lambda: cluster.power() == "off", within=120, step=5)
@@ -299,8 +325,7 @@ def test_claim_that_disappears_during_the_drain_for_an_owner_leaves_no_lost_job(
 def test_restart_with_the_same_boot_id_after_a_confirmed_power_off_is_reclaimed(cluster):
     """A node in a container has the boot ID of its host, and is back before Kubernetes notices the power-off."""
     cluster.add_machine(slot=OWNED | redfish_slot_spec("m"), boot_seconds=3, suspends=True)
-    cluster.delete_claim(cluster.claim_and_wait_until_ready())
-    cluster.until("off", lambda: cluster.power() == "off")
+    power_on_and_off(cluster)
     cluster.run(15)
     cluster.press_power_button()
     cluster.run(300)

@@ -12,6 +12,8 @@ from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode, Job, Pod
 from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeReclaim
+from homelab_autoscaler.actions import modes
+from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import reclaim as cli_reclaim
 from homelab_autoscaler.cli.errors import CommandError
@@ -50,6 +52,11 @@ def has_ready_claim(cluster):
 def is_reclaimed(cluster):
     found = get_reclaim(cluster)
     return found is not None and found.status.phase == "Held"
+
+
+def assert_left_on(cluster):
+    assert cluster.condition(cluster.slot(), "Waiting").reason == "LeftOn"
+    assert (get_reclaim(cluster), cluster.node().spec.unschedulable) == (None, True)
 
 
 def test_schedule_that_is_enabled_during_ejection_is_not_disabled_again(cluster):
@@ -140,9 +147,10 @@ def test_manual_return_resets_return_backoff(workstation):
 @pytest.mark.exhaustive
 def test_power_button_reclaims_machine_whose_node_stays_not_ready(workstation, monkeypatch):
     cluster = workstation
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.delete_claim(claim)
+    cluster.claim_and_wait_until_ready()
+    modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None)
     cluster.until("off", lambda: cluster.power() == "off" and cluster.node() is None)
+    modes.set_auto(Actor(cluster.client, cluster.clock), cluster.slot())
     cluster.run(300)
     # The node keeps its initial NotReady status.
     monkeypatch.setattr(NodeAgent, "set_ready", lambda agent, **_: None)
@@ -372,13 +380,13 @@ def test_machine_powered_on_manually_before_window_stays_on_after_it(workstation
     cluster.advance_to("09:15")
     cluster.call_in_loop(lambda: cluster.simulated_machine("m").kubelet.agent.set_ready(ready=ready))
     cluster.advance_to("09:40")
-    assert is_reclaimed(cluster)
+    assert_left_on(cluster)
     assert cluster.power() == "up"
     assert job_commands(cluster) == []
 
 
 @pytest.mark.exhaustive
-def test_machine_is_reclaimed_again_after_window_that_could_not_create_claim(workstation):
+def test_machine_is_left_on_after_window_that_could_not_create_claim(workstation):
     cluster = workstation
     cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=600)
@@ -392,6 +400,6 @@ def test_machine_is_reclaimed_again_after_window_that_could_not_create_claim(wor
     cluster.advance_to("09:07")
     assert not is_reclaimed(cluster)
     cluster.advance_to("09:35")
-    assert is_reclaimed(cluster)
+    assert_left_on(cluster)
     assert cluster.power() == "up"
     assert job_commands(cluster) == []

@@ -1,10 +1,11 @@
 """How a schedule behaves when its machine is reclaimed."""
 
 import pytest
+from virtual.activity import ACTIVITY_CHECK
 
 from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode
-from homelab_api.v2alpha1 import NodeReclaim
+from homelab_api.v2alpha1 import Node, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 from kube_sandbox.apiserver import Fault
 
@@ -54,6 +55,7 @@ def create_schedule_and_wait(cluster, schedule=ALWAYS_OPEN, **spec):
 @pytest.mark.matrix
 def test_machine_returned_while_operator_is_down_is_powered_off_when_window_closes(workstation, downtime):
     cluster = workstation
+    cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"activityCheck": ACTIVITY_CHECK}}))
     cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "09:05"}]}, gracefulShutdownTimeout="0s")
     cluster.until("in service", lambda: is_in_service(cluster))
     request_reclaim(cluster)

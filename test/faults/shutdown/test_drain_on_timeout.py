@@ -169,14 +169,15 @@ def stop_kubelet_requests(cluster):
 
 
 @pytest.mark.exhaustive
-def test_lost_heartbeat_does_not_end_waiting_drain_until_the_pod_is_deleted(cluster):
+def test_lost_heartbeat_lets_no_waiting_drain_pass_its_pdb(cluster):
     delete_claim(cluster)
     assert_stays_on(cluster, 5)
     stop_kubelet_requests(cluster)
-    assert_stays_on(cluster, 150)
-    cluster.client.delete(Pod, "db", NAMESPACE)  # Kubernetes does this after five minutes on an unreachable node.
+    cluster.run(150)
+    cluster.plane.server.faults.clear()
+    assert_stays_on(cluster, 5)
+    cluster.client.delete(Pod, "db", NAMESPACE)
     wait_for_power_off(cluster)
-    assert cluster.get(Pod, "db").deleting, "only the kubelet could have completed the deletion"
 
 
 @pytest.mark.slow
@@ -195,16 +196,16 @@ def test_evicted_pod_that_never_terminates_is_awaited_only_for_its_grace_period(
 @pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.parametrize("node_state", ["deleted", "unreachable"])
-def test_pods_of_a_lost_node_are_evicted_before_power_off(cluster, node_state):
+def test_pods_of_a_lost_node_are_evicted_before_a_forced_power_off(cluster, set_off, node_state):
     cluster.add_machine(**FAST)
-    claim = cluster.claim_and_wait_until_ready()
+    cluster.claim_and_wait_until_ready()
     cluster.create_pod("app")
     stop_kubelet_requests(cluster)
     if node_state == "deleted":
         cluster.client.delete(CoreNode, "node-m")
     else:
         cluster.run(120)
-    cluster.delete_claim(claim)
+    set_off("--force")
     wait_for_power_off(cluster, within=60)
     assert cluster.get(Pod, "app").deleting
 

@@ -11,6 +11,8 @@ from virtual.request_hooks import RequestHook, is_job_creation
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Node, SlotCondition
+from homelab_autoscaler.actions import modes
+from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 from kube_sandbox.apiserver import Fault
@@ -154,7 +156,7 @@ def test_drain_accepts_existing_cordon(cluster, cordoned_by):
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("moment", ["before the drain", "before the unsuspend"])
-def test_shutdown_proceeds_when_node_object_is_deleted(cluster, moment):
+def test_claim_ends_without_power_off_when_node_object_is_deleted(cluster, moment):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     if moment == "before the drain":
@@ -165,8 +167,11 @@ def test_shutdown_proceeds_when_node_object_is_deleted(cluster, moment):
     else:
         cluster.delete_claim(claim)
         RequestHook(cluster, is_job_creation, action=lambda: cluster.client.delete(CoreNode, "node-m"))
-    cluster.until("off", lambda: "off" in cluster.commands(), within=120)
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=120)
+    cluster.run(120)
+    assert cluster.commands() == ["on"]
+    assert all(job.finished for job in cluster.jobs())
+    assert names.ANNOTATION_LOCK not in cluster.slot().metadata.annotations
 
 
 @pytest.mark.exhaustive
@@ -307,7 +312,7 @@ def test_node_that_becomes_protected_before_unsuspend_stays_on(cluster, operator
 
 
 @pytest.mark.exhaustive
-def test_node_missing_from_cache_is_drained_using_uncached_reads(cluster):
+def test_node_missing_from_cache_is_not_powered_off_without_a_drain(cluster):
     cluster.apply_group(drain={"timeout": "90s", "onTimeout": "Force"}, nodeObjects="Delete")
     cluster.add_machine()
     cluster.operator.paused_kinds.add(CoreNode)
@@ -318,11 +323,28 @@ def test_node_missing_from_cache_is_drained_using_uncached_reads(cluster):
     cluster.create_pdb("keep", {"app": "db"})
     cluster.delete_claim(claim)
     cluster.run(60)
-    assert cluster.node().spec.unschedulable
     assert "off" not in cluster.commands()
     job_writes = [write for write in cluster.writes() if write.resource == "jobs" and "shutdown" in str(write.name)]
     assert job_writes == [], "no Job may be created while the uncached check would reject it"
-    cluster.until("drain timed out", lambda: "off" in cluster.commands(), within=400)
     cluster.operator.paused_kinds.clear()
+    cluster.run(60)
+    assert (cluster.node().spec.unschedulable, cluster.commands()) == (True, ["on"])
+    cluster.until("drain timed out", lambda: "off" in cluster.commands(), within=400)
     cluster.until("idle", lambda: is_off_and_idle(cluster))
     assert job_commands(cluster) == ["on", "off"]
+
+
+@pytest.mark.exhaustive
+def test_forced_shutdown_drains_a_node_that_is_missing_from_the_cache(cluster):
+    cluster.add_machine()
+    cluster.operator.paused_kinds.add(CoreNode)
+    cluster.create_claim()
+    cluster.until("Node registered", lambda: cluster.node() is not None)
+    cluster.run(10)
+    cluster.create_pod("app")
+    modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
+    cluster.run(60)
+    assert "off" not in cluster.commands() or was_evicted(cluster, "app")
+    cluster.operator.paused_kinds.clear()
+    cluster.until("off", lambda: "off" in cluster.commands(), within=120)
+    assert was_evicted(cluster, "app")

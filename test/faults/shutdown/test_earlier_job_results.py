@@ -5,6 +5,8 @@ from virtual.cluster import NAMESPACE
 from virtual.queries import is_off_and_idle
 from virtual.request_hooks import RequestHook, is_job_creation
 
+from homelab_autoscaler.actions import modes
+from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import Request
 from homelab_autoscaler.slot.boot import Boot
 
@@ -19,7 +21,7 @@ def run_job_monitor(cluster):
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("never_joins", [False, True], ids=["machine joined", "machine never joined"])
-def test_earlier_shutdown_job_does_not_clear_pending_shutdown_of_later_boot(cluster, never_joins):
+def test_earlier_shutdown_job_does_not_count_as_the_shutdown_of_a_later_boot(cluster, never_joins):
     cluster.add_machine()
     ready_claim = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(ready_claim)
@@ -29,9 +31,12 @@ def test_earlier_shutdown_job_does_not_clear_pending_shutdown_of_later_boot(clus
     cluster.until("power-on sent", lambda: cluster.commands() == ["on", "off", "on"])
     cluster.set_power_script("off", "m", seconds=10)
     hook = RequestHook(cluster, is_job_creation, action=lambda: run_job_monitor(cluster))
-    cluster.delete_claim(claim)
+    if never_joins:
+        modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
+    else:
+        cluster.delete_claim(claim)
     cluster.until("the second shutdown Job is created", lambda: hook.triggered)
-    assert Boot.read(cluster.slot()).claim_uid
+    assert not Boot.read(cluster.slot()).is_shut_down
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     assert cluster.commands() == ["on", "off", "on", "off"]
     cluster.until("idle", lambda: is_off_and_idle(cluster), within=60)

@@ -150,7 +150,7 @@ def test_operator_does_not_undo_manual_cordon_or_drain_of_ready_node(cluster):
 
 
 @pytest.mark.exhaustive
-def test_running_kubelet_without_node_fails_one_boot_and_recovers_after_a_power_cycle(cluster):
+def test_running_kubelet_without_node_fails_one_boot_and_recovers_after_a_reboot(cluster):
     cluster.add_machine(on=True)
     cluster.until("Node registered", lambda: cluster.node() is not None)
     cluster.kill_operator()
@@ -159,7 +159,9 @@ def test_running_kubelet_without_node_fails_one_boot_and_recovers_after_a_power_
     claim = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=900)
     assert "did not register" in cluster.refetch(claim).status.message
-    cluster.until("off", lambda: cluster.power() == "off", within=300)
+    cluster.run(300)
+    assert "off" not in cluster.commands()
+    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
     cluster.run_autoscaler(1, 300)
     assert cluster.power() == "up"
     assert [str(entry.phase) for entry in cluster.claims() if entry.active] == ["ready"]

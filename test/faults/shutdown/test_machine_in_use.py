@@ -89,6 +89,7 @@ def idle_timeout(cluster, slot=REDFISH, **group):
 
 def unclaim(cluster, slot=REDFISH, **group):
     boot(cluster, slot, Call.MANUAL, **group)
+    cluster.run(60)  # A machine stays on for the idle timeout after its boot.
     modes.set_auto(user(cluster), cluster.slot())
 
 
@@ -199,6 +200,7 @@ def test_idle_answers_must_be_consecutive(cluster, use, between):
 @each_method
 def test_use_that_begins_during_the_drain_stops_the_power_off(cluster, use, slot):
     claim = boot(cluster, slot, Call.MANUAL, wakeOnDemand=None, drain={"timeout": "5m", "onTimeout": "Force"})
+    cluster.run(600)  # A machine stays on for the default idle timeout after its boot.
     cluster.create_pod("db")
     cluster.create_pdb("db", {"app": "db"})
     modes.set_auto(user(cluster), cluster.slot())
@@ -296,6 +298,7 @@ def test_force_does_not_apply_to_the_next_boot(cluster, use, cause, code):
 def test_withdrawn_kill_switch_no_longer_overrides(cluster, use, slot):
     cluster.set_power_script("off", "m", image_missing=True)
     boot(cluster, slot, Call.MANUAL, wakeOnDemand=None)
+    cluster.run(600)  # A machine stays on for the default idle timeout after its boot.
     cluster.create_pod("db")
     cluster.create_pdb("db", {"app": "db"})
     modes.set_auto(user(cluster), cluster.slot())
@@ -322,14 +325,16 @@ def test_reboot_after_the_first_idle_answer_is_safe(cluster, use):
 
 
 @pytest.mark.exhaustive
-def test_use_in_an_earlier_boot_does_not_protect_a_hung_machine(cluster):
-    keep_in_use(cluster)
+def test_use_in_an_earlier_boot_does_not_protect_a_hung_machine_from_a_power_cut(cluster):
+    keep_in_use(cluster, ups=UPS_SPEC)
     shut_down_manually(cluster)
     cluster.run(200)
     create_pending_pod(cluster.client, "work")
     cluster.run(60)
     disconnect(cluster)
-    cluster.until("power cycled", lambda: shutdown_count(cluster), within=2400, step=20)
+    cluster.run(120)
+    power_cut(cluster)
+    wait_until_off(cluster, within=60)
 
 
 @pytest.mark.exhaustive
@@ -342,11 +347,11 @@ def test_suspended_session_is_protected_although_the_device_reported_off(cluster
     create_pending_pod(cluster.client, "work")
     cluster.run(2400)
     assert (cluster.power(), shutdown_count(cluster)) == ("up", 0)
-    assert cluster.condition(cluster.slot(), "NeedsHuman").status == "True"
+    assert cluster.slot().status.display_status == "Problem"
 
 
 @pytest.mark.exhaustive
-def test_machine_that_loses_only_its_kubelet_in_use_is_power_cycled_once_it_is_idle_and_needed(cluster, use):
+def test_machine_that_loses_only_its_kubelet_in_use_is_shut_down_once_it_is_idle(cluster, use):
     keep_in_use(cluster)
     cluster.set_behaviour("m", kubelet_hung=True)
     cluster.run(200)
@@ -354,11 +359,11 @@ def test_machine_that_loses_only_its_kubelet_in_use_is_power_cycled_once_it_is_i
     cluster.run(1500)
     assert shutdown_count(cluster) == 0
     use.program = ""
-    cluster.until("power cycled", lambda: shutdown_count(cluster), within=1500, step=20)
+    cluster.until("shut down", lambda: shutdown_count(cluster), within=1500, step=20)
 
 
 @pytest.mark.exhaustive
-def test_machine_that_hangs_in_use_gets_no_forced_power_off_after_a_claim(cluster):
+def test_machine_that_hangs_in_use_is_powered_off_by_force_after_a_claim(cluster):
     keep_in_use(cluster)
     disconnect(cluster)
     cluster.run(200)
@@ -367,8 +372,8 @@ def test_machine_that_hangs_in_use_gets_no_forced_power_off_after_a_claim(cluste
     cluster.run(10)
     force(cluster)
     cluster.run(1200)
-    assert (shutdown_count(cluster), cluster.claims()) == (0, [])
-    assert cluster.condition(cluster.slot(), "NeedsHuman").reason == "KubeletMissing"
+    assert (shutdown_count(cluster), cluster.claims()) == (1, [])
+    assert (cluster.power(), cluster.slot().status.display_status) == ("off", "Off")
 
 
 @pytest.mark.exhaustive
@@ -423,10 +428,19 @@ def test_failed_check_keeps_the_machine_on_and_degrades_the_pool(cluster, use, p
 
 @pytest.mark.exhaustive
 @each_method
-def test_hung_machine_that_was_not_in_use_is_powered_off(cluster, slot):
+def test_machine_without_a_kubelet_is_powered_off_only_after_its_check_answers(cluster, slot):
+    boot(cluster, slot)
+    cluster.set_behaviour("m", kubelet_hung=True)
+    assert wait_until_off(cluster, within=1000) > 730
+
+
+@pytest.mark.exhaustive
+@each_method
+def test_disconnected_machine_that_was_not_in_use_gets_no_power_off(cluster, slot):
     boot(cluster, slot)
     disconnect(cluster)
-    wait_until_off(cluster, within=200)
+    cluster.run(1500)
+    assert (shutdown_count(cluster), cluster.claims()) == (0, [])
 
 
 @pytest.mark.exhaustive
@@ -434,7 +448,6 @@ def test_slow_check_does_not_use_up_the_timeout_of_a_script(cluster, monkeypatch
     monkeypatch.setattr("virtual.drivers.CHECK_SECONDS", 40)
     boot(cluster, SCRIPTS)
     cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": {"shutdownPodSpec": {"timeoutSeconds": 10}}}))
-    disconnect(cluster)
     wait_until_off(cluster, within=250)
 
 
@@ -447,7 +460,7 @@ def test_machine_that_is_disconnected_in_use_gets_no_power_off_even_after_a_fail
     cluster.create_claim()
     cluster.run(2400)
     assert shutdown_count(cluster) == 0
-    assert cluster.condition(cluster.slot(), "NeedsHuman").status == "True"
+    assert cluster.slot().status.display_status == "Problem"
 
 
 @pytest.mark.slow

@@ -4,6 +4,8 @@ import pytest
 from virtual.pending_pods import CAPACITY, create_pending_pod
 
 from homelab_api.core import Pod
+from homelab_autoscaler.actions import modes
+from homelab_autoscaler.actions.base import Actor
 
 pytestmark = [pytest.mark.faults, pytest.mark.slow]
 
@@ -14,6 +16,15 @@ def start_slow_shutdown(cluster, claim):
     cluster.until("the Job runs", lambda: cluster.scripts.runs[-1][0] == "off", step=5)
 
 
+def force_slow_shutdown(cluster):
+    """Start a shutdown Job for the silent machine, and then let pods request it again."""
+    user = Actor(cluster.client, cluster.clock)
+    cluster.set_power_script("off", "m", seconds=200, commands_sent=0)
+    modes.set_off(user, cluster.slot(), None, force=True)
+    cluster.until("the Job runs", lambda: cluster.scripts.runs[-1][0] == "off", within=60, step=5)
+    modes.set_auto(user, cluster.slot())
+
+
 @pytest.fixture(autouse=True)
 def _pool(cluster):
     cluster.apply_group(template={"capacity": CAPACITY}, wakeOnDemand={"idleTimeout": "10m"})
@@ -21,10 +32,10 @@ def _pool(cluster):
 
 def test_disconnected_node_is_cordoned_before_its_shutdown_job(cluster):
     cluster.add_machine(boot_seconds=5)
-    claim = cluster.claim_and_wait_until_ready()
+    cluster.claim_and_wait_until_ready()
     cluster.set_behaviour("m", kubelet_hung=True)
     cluster.run(60)
-    start_slow_shutdown(cluster, claim)
+    force_slow_shutdown(cluster)
     create_pending_pod(cluster.client, "work")
     cluster.kill_operator()
     cluster.set_behaviour("m", kubelet_hung=False)
@@ -35,9 +46,9 @@ def test_disconnected_node_is_cordoned_before_its_shutdown_job(cluster):
 
 def test_node_that_registers_during_its_shutdown_job_is_cordoned_although_it_is_requested(cluster):
     cluster.add_machine(boot_seconds=5, join_refused=True)
-    claim = cluster.create_claim()
+    cluster.create_claim()
     cluster.run(20)
-    start_slow_shutdown(cluster, claim)
+    force_slow_shutdown(cluster)
     cluster.apply_schedule(schedule={"windows": [{"from": "08:00", "to": "20:00"}]})
     create_pending_pod(cluster.client, "work")
     cluster.set_behaviour("m", join_refused=False)

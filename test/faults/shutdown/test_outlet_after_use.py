@@ -89,7 +89,7 @@ def wait_until_scheduled(cluster, within):
 
 def fail_to_wake(cluster):
     create_pending_pod(cluster.client, "work")
-    cluster.until("reported", lambda: cluster.condition(cluster.slot(), "NeedsHuman"), within=1500, step=20)
+    cluster.until("reported", lambda: cluster.slot().status.display_status == "Problem", within=1500, step=20)
     assert any("turn its outlet off" in claim.status.message for claim in cluster.claims())
 
 

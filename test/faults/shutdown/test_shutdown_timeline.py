@@ -14,10 +14,11 @@ from virtual.drivers import redfish_slot_spec
 from homelab_api import names
 from homelab_api.core import CoreNode, PersistentVolumeClaim, Pod, VolumeAttachment
 from homelab_api.v2alpha1 import Group, NodeReclaim
+from homelab_autoscaler.actions import modes
+from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.boot.record import PowerOffCommand
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 pytestmark = pytest.mark.faults
@@ -206,7 +207,7 @@ class TestDrain:
         cluster.until(
             "heartbeat missing", lambda: condition_details(cluster, "MachineObservedOff", claim), within=200, step=5
         )
-        trigger_shutdown(cluster, claim)
+        modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
         cluster.run(1)
         assert len(events(cluster, "ShutdownStarted")) == 1
         assert cluster.node().spec.unschedulable is True

@@ -47,6 +47,14 @@ def run_backup(cluster):
     cluster.client.delete(Pod, "backup", NAMESPACE, grace_period=0)
 
 
+def release_after_boot(cluster):
+    """Request the machine, and release it once its boot no longer keeps it on."""
+    cluster.apply_group(wakeOnDemand={"idleTimeout": "1m"})
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+    cluster.run(60)
+    set_auto(Actor(cluster.client, cluster.clock), cluster.slot())
+
+
 def waiting(cluster):
     return (condition := cluster.condition(cluster.slot(), "Waiting")) and condition.message
 
@@ -100,8 +108,7 @@ def test_film_keeps_machine_on_after_its_power_button(cluster, interval):
 
 
 def test_release_without_a_baseline_waits_two_minutes_and_can_be_taken_back(cluster):
-    cluster.claim_and_wait_until_ready(call=Call.MANUAL)
-    set_auto(Actor(cluster.client, cluster.clock), cluster.slot())
+    release_after_boot(cluster)
     cluster.run(100)
     assert waiting(cluster).startswith("measuring")
     assert not ActivityRecord.read(cluster.slot()).recently_used
@@ -119,9 +126,8 @@ def test_release_without_a_baseline_waits_two_minutes_and_can_be_taken_back(clus
 @exhaustive
 def test_shutdown_job_that_finds_no_baseline_sends_nothing_until_it_has_one(cluster):
     counters = cluster.scripts.counters["m"]
-    cluster.claim_and_wait_until_ready(call=Call.MANUAL)
-    set_auto(Actor(cluster.client, cluster.clock), cluster.slot())
-    cluster.until("the second check", lambda: sum(map(len, counters.samples.values())) == 2, 200, step=0.2)
+    release_after_boot(cluster)
+    cluster.until("idle", lambda: ActivityRecord.read(cluster.slot()).answer is Activity.IDLE, 200, step=0.2)
     counters.samples.clear()
     cluster.run(110)
     assert cluster.commands() == ["on"]
@@ -143,8 +149,7 @@ def test_power_cut_ignores_the_load_that_has_kept_a_host_on(cluster):
     cluster.apply_group(ups=UPS_SPEC)
     cluster.add_machine("guest", slot={"dependsOn": ["m"]})
     cluster.scripts.counters["m"].busy_until = math.inf
-    cluster.claim_and_wait_until_ready(call=Call.MANUAL)
-    set_auto(Actor(cluster.client, cluster.clock), cluster.slot())
+    release_after_boot(cluster)
     cluster.run(60)
     assert "in use: the network sends" in waiting(cluster)
     cluster.ups.report(LOW_BATTERY)

@@ -84,7 +84,7 @@ def waiting_reason(cluster):
 
 
 def keep_off(cluster):
-    cluster.annotate(cluster.slot(), StoredRequests(off=Off()).to_annotation())
+    cluster.annotate(cluster.slot(), StoredRequests(off=Off(set_at=cluster.time.now())).to_annotation())
 
 
 def add_worker(cluster, **machine):
@@ -279,7 +279,7 @@ def test_claim_that_does_not_become_ready_is_released_without_its_pod(cluster):
     delete_pod(cluster)
     cluster.run(130)
     assert claim_of(cluster) is None
-    cluster.run(400)
+    cluster.run(610)  # The claim waits for the boot window.
     assert (cluster.claims(), cluster.commands()) == ([], ["on"])
 
 
@@ -367,7 +367,7 @@ def test_mount_counts_while_the_power_state_of_its_node_is_unknown(cluster):
     wait_until_ready(cluster)
     cluster.set_behaviour("w", kubelet_hung=True)
     cluster.run(1200)
-    assert (cluster.slot("w").status.display_status, cluster.commands()) == ("Problem", ["on"])
+    assert (cluster.slot("w").status.display_status, cluster.commands()) == ("Off", ["on"])
 
 
 @pytest.mark.exhaustive
@@ -428,8 +428,8 @@ def test_mount_counts_while_a_hung_node_is_started_again(cluster, restarts):
     cluster.create_claim("w")
     if restarts:
         cluster.restart()
-    cluster.until("off", lambda: "off" in cluster.commands(), within=1500)
-    assert cluster.power("w") == "off"
+    cluster.run(1500)
+    assert (cluster.power("w"), cluster.commands()) == ("up", ["on"])
 
 
 def lose_worker(cluster):
@@ -444,6 +444,8 @@ def lose_worker(cluster):
 def test_mount_ends_when_the_shutdown_of_a_hung_node_succeeds(cluster):
     start_pod_on_worker(cluster)
     cluster.set_behaviour("w", kubelet_hung=True)
+    cluster.run(120)
+    modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot("w"), None, force=True)
     cluster.until("off", lambda: "off" in cluster.commands(), within=1500, step=5)
     assert cluster.power("w") == "off"
 

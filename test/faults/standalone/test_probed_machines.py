@@ -12,6 +12,7 @@ from virtual.wake_on_lan import network_card, wake_on_lan_slot_spec
 
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Call, Node, NodeReclaim
+from homelab_autoscaler.power.result import ExitCode, PowerResult
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.requests import Off, StoredRequests
 
@@ -52,6 +53,7 @@ def test_claim_powers_machine_on_and_off_without_touching_pending_pods(cluster):
 
 
 def test_idle_slots_cause_no_writes_even_after_restart(cluster):
+    cluster.apply_group(wakeOnDemand={"idleTimeout": "1m"})  # For this long after a boot, the load is sampled.
     cluster.add_standalone_machine()
     cluster.add_standalone_machine("off")
     cluster.apply_schedule()
@@ -97,7 +99,9 @@ def test_boot_timeout_causes_no_power_off(cluster, fault, minutes):
     cluster.run(1500)
     assert cluster.reason(claim) == "ReadinessGateTimeout"
     assert "off" not in cluster.commands()
-    assert "ProbeFailed" in {entry.reason for entry in cluster.slot().status.conditions}
+    assert ("BootFailed" if fault == "silent" else "ProbeFailed") in {
+        entry.reason for entry in cluster.slot().status.conditions
+    }
     getattr(cluster.prober, fault).clear()
     wait_until_ready(cluster)
 
@@ -156,7 +160,7 @@ def test_person_has_time_to_use_machine_after_pressing_its_button(cluster, pool,
     cluster.apply_group(**pool)
     cluster.add_standalone_machine()
     claim_for(cluster, 2)
-    cluster.run(600)
+    cluster.run(800)
     cluster.press_power_button()
     cluster.run(minutes * 60)
     assert cluster.power() == "up"
@@ -212,7 +216,7 @@ def test_magic_packets_end_when_the_probe_succeeds():
         card.drops_probes, cluster.prober.addresses["m"] = True, "127.0.0.9"
         cluster.start()
         cluster.add_standalone_machine(slot=wake_on_lan_slot_spec())
-        cluster.delete_claim(cluster.claim_and_wait_until_ready())
+        cluster.delete_claim(cluster.claim_and_wait_until_ready(), "DeletedByHand")
         cluster.run(200)
         claim = cluster.create_claim()
         cluster.until("up", lambda: cluster.power() == "up")
@@ -225,8 +229,9 @@ def keeps_relay_on(cluster):
     cluster.until("booting", lambda: cluster.phase(claim) == "booting")
     job = cluster.raw("batch", "jobs", cluster.refetch(claim).status.job_name)
     cluster.run(100)
-    cluster.delete_claim(claim)
-    cluster.run(400)
+    cluster.delete_claim(claim, "DeletedByHand")
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=730, step=20)
+    cluster.run(120)
     return power_request_of(job["spec"]["template"]).keep_relay_on
 
 
@@ -243,9 +248,9 @@ def test_relay_is_cycled_only_after_the_operators_own_shutdown(cluster):
 def test_relay_is_still_cycled_after_an_attempt_that_started_nothing(cluster, first_attempt):
     cluster.add_standalone_machine(slot=WITH_PLUG)
     cluster.set_power_script("on", "m")
-    cluster.delete_claim(cluster.claim_and_wait_until_ready())
+    cluster.delete_claim(cluster.claim_and_wait_until_ready(), "DeletedByHand")
     wait_for_status(cluster, "Off")
-    cluster.set_power_script("on", "m", commands_sent=0, code=1)
+    cluster.set_power_script("on", "m", commands_sent=0, code=ExitCode.SETTING, result=PowerResult())
     claim_for(cluster, 0.5) if first_attempt == "expires" else cluster.create_claim()
     cluster.run(600)
     cluster.set_power_script("on", "m")

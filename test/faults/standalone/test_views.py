@@ -107,6 +107,8 @@ EVENTS = {
     "silence": lambda cluster: cluster.prober.silent.add("m"),
     "break service": lambda cluster: cluster.prober.not_ready.add("m"),
     "claim once": claim_once,
+    "shorten idle timeout": lambda cluster: cluster.apply_group(wakeOnDemand={"idleTimeout": "1m"}),
+    "default keepFor": lambda cluster: cluster.apply_group(manualPowerOn=None),
     "use": lambda cluster: setattr(cluster.scripts.use["m"], "program", "smbd"),
     "press button": VirtualCluster.press_power_button,
     "add schedule": VirtualCluster.apply_schedule,
@@ -152,19 +154,23 @@ STATES = {
         ["break service", "press button", 130, "on m", 10],
         ["m On on .* service is not ready", "FAIL Probes"],
     ),
-    "silent": (CHECKED, [ON, "silence", 20], ["running=None", "never causes a power-off", "FAIL Probes"]),
+    "silent": (CHECKED, [ON, "silence", 20], ["m Starting on .* it does not respond", "m - maybe", "FAIL Probes"]),
     "released while silent": (
         CHECKED,
-        [ON, "silence", 20, "auto m --wait", 30],
-        ["off only if it responds", "Error: m is not off", "m - maybe"],
+        [ON, "silence", 20, "auto m", 30],
+        ["off only if it responds", "powered off only after its boot", "m - maybe"],
     ),
-    "in use": (CHECKED, ["use", *EXPIRED], ["m On auto .* in use: smbd", "off m --force"]),
+    "in use": (CHECKED, ["shorten idle timeout", "use", *EXPIRED], ["m On auto .* in use: smbd", "off m --force"]),
     "forced": (
         CHECKED,
-        [ON, "use", "auto m --timeout 30s", "off m --force --wait"],
+        ["shorten idle timeout", ON, 60, "use", "auto m --timeout 30s", "off m --force --wait"],
         ["timed out .* in use: smbd", "output: .* m is off"],
     ),
-    "powered on manually": (CHECKED, ["press button", 130], ["status: .* a manual power-on, until .*09:12"]),
+    "powered on manually": (
+        CHECKED,
+        ["default keepFor", "press button", 130],
+        ["status: .* a manual power-on, until .*09:12"],
+    ),
     "no check, claimed": (
         NO_CHECK,
         ["on m --for 1h --wait"],
@@ -193,10 +199,10 @@ STATES = {
         ['only means "do not wake"', "Error: m is not off"],
     ),
     "wake-only, asleep": (WAKE_ONLY, [*EXPIRED, "press button", 100], ["m Off auto", "running=False"]),
-    "failed boot": (CHECKED, ["silence", "claim once", 700], ["m is Problem", "running=None", "FAIL Probes"]),
+    "failed boot": (CHECKED, ["silence", "claim once", 700], ["m is Off: its last boot failed", "m - maybe"]),
     "failed service": (
         CHECKED,
-        ["break service", "claim once", 700],
+        ["break service", "claim once", 700, "shorten idle timeout", 60],
         ["m Off auto .* last run failed"],
     ),
     "failed service, kept off": (
@@ -332,7 +338,9 @@ def test_doctor_names_the_probe_if_machine_keeps_coming_up(cluster, slot, pool, 
 def test_explain_names_the_setting_that_ignores_a_program(cluster):
     cluster.add_standalone_machine()
     cluster.scripts.use["m"].program = "guest 100 is running; ci is running Runner.Listener; a ZFS scrub is running"
+    EVENTS["shorten idle timeout"](cluster)
     run_cli(cluster, ON)
+    cluster.run(60)
     run_cli(cluster, "auto m")
     cluster.run(20)
     assert re.findall("`(ignore-program .*)` to activity.conf", run_cli(cluster, "explain m")) == [

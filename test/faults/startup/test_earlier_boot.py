@@ -8,8 +8,9 @@ from virtual.request_hooks import RequestHook
 from homelab_api.core import Job
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import NodeClaim
+from homelab_autoscaler.actions import modes
+from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.boot import Boot
 
 pytestmark = pytest.mark.faults
 
@@ -47,12 +48,12 @@ def test_job_that_is_missing_from_the_cache_is_not_repeated(cluster):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("script", [{}, {"seconds": 2000}])
-def test_claim_fails_with_the_boot_instead_of_repeating_a_script(cluster, script):
+def test_claim_runs_its_own_script_only_after_the_window_of_the_earlier_boot(cluster, script):
     claim = supersede_during_boot(cluster, script, never_boots=True)
     cluster.run(720)
     assert (cluster.phase(claim), cluster.commands()) == ("pending", ["on"])
-    cluster.run(330)
-    assert (cluster.reason(claim), cluster.commands()[:2]) == ("DeadlineExceeded", ["on", "off"])
+    cluster.run(240)
+    assert cluster.commands() == ["on", "on"]
 
 
 @pytest.mark.slow
@@ -88,13 +89,6 @@ def test_newer_claim_does_not_wait_for_a_job_that_was_never_unsuspended(cluster)
     assert ({claim.phase for claim in cluster.claims()}, cluster.commands()) == ({"failed", "ready"}, ["on"])
 
 
-def test_script_is_not_repeated_if_the_pending_shutdown_annotation_is_removed(cluster):
-    claim = supersede_during_boot(cluster)
-    cluster.annotate(cluster.slot(), {Boot.annotation: None})
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=60)
-    assert cluster.commands() == ["on"]
-
-
 def test_third_claim_does_not_wait_for_a_boot_that_has_finished(cluster):
     claim = supersede_during_boot(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
@@ -117,13 +111,14 @@ def test_timeout_at_the_gate_keeps_a_pod_that_started_during_an_operator_outage(
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.parametrize("boot_seconds", [20, pytest.param(5000, marks=pytest.mark.slow)])
-def test_waiting_claim_that_expires_powers_the_machine_off(cluster, boot_seconds):
+@pytest.mark.parametrize("boot_seconds", [20, pytest.param(900, marks=pytest.mark.slow)])
+def test_waiting_claim_that_expires_powers_the_machine_off_after_its_boot(cluster, boot_seconds):
     claim = supersede_during_boot(cluster, boot_seconds=boot_seconds)
     cluster.run(1)
     expiry = MergePatch({"spec": {"expiresAt": format_time(cluster.time.now())}})
     cluster.client.patch(NodeClaim, claim.name, claim.namespace, expiry)
-    cluster.run(10)
+    cluster.run(boot_seconds - 10)
+    assert cluster.commands() == ["on"]
     cluster.until("off", lambda: is_off_and_idle(cluster), within=1200, step=5)
     assert cluster.commands() == ["on", "off"]
 
@@ -144,7 +139,10 @@ def test_boot_of_a_superseded_claim_counts_on_its_circuit(cluster):
 
 
 @pytest.mark.slow
-def test_boot_that_fails_at_the_gate_gets_one_shutdown_for_both_claims(cluster):
+def test_boot_that_fails_at_the_gate_gets_one_shutdown_once_it_is_no_longer_requested(cluster):
     supersede_during_boot(cluster, taints=(NO_NETWORK,))
-    cluster.run(1800)  # The user's request gets new claims until its three attempts are used up.
-    assert (cluster.commands(), any(claim.committed for claim in cluster.claims())) == (["on", "off"] * 3, False)
+    cluster.run(1200)
+    assert (cluster.commands(), cluster.slot().status.display_status) == (["on"], "Problem")
+    modes.set_auto(Actor(cluster.client, cluster.clock), cluster.slot())
+    cluster.run(120)
+    assert (cluster.commands(), any(claim.committed for claim in cluster.claims())) == (["on", "off"], False)

@@ -119,5 +119,6 @@ def test_claim_fails_if_its_script_fails_or_its_machine_does_not_boot(cluster, c
     cluster.run(60)
     if code:
         exit_with(code)(cluster)
-    cluster.until("powered off", lambda: "off" in job_commands(cluster), within=420, step=10)
-    assert cluster.reason(claim) == reason
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=420, step=10)
+    cluster.run(30)
+    assert (cluster.reason(claim), job_commands(cluster)) == (reason, ["on"] if never_boots else ["on", "off"])

@@ -10,14 +10,21 @@ from homelab_api.v2alpha1 import Call
 
 @pytest.mark.exhaustive
 def test_machine_that_always_times_out_is_tried_three_times_then_backs_off(cluster):
-    cluster.add_machine(boot_seconds=cluster.settings.job_timeout + cluster.settings.registration_wait + 30)
+    cluster.add_machine(never_boots=True)
     cluster.run_autoscaler(1, 1700)
-    assert cluster.commands() == ["on", "off"] * 3, "one power-off per failed boot, then no commands"
+    assert cluster.commands() == ["on"] * 3, "one startup for each claim, then no commands"
     assert cluster.condition(cluster.slot(), "Exhausted")
     assert cluster.reasons("m").count("Exhausted") == 1
-    assert cluster.power() == "off"
     cluster.run_autoscaler(1, 2900)
-    assert cluster.commands() == ["on", "off"] * 6, "three more attempts after the backoff"
+    assert cluster.commands() == ["on"] * 6, "three more attempts after the backoff"
+
+
+@pytest.mark.exhaustive
+def test_boot_that_outlasts_its_claim_is_not_interrupted_and_serves_the_next_claim(cluster):
+    cluster.add_machine(boot_seconds=cluster.settings.job_timeout + cluster.settings.registration_wait + 30)
+    cluster.run_autoscaler(1, 700)
+    assert "off" not in cluster.commands()
+    assert sorted(claim.phase for claim in cluster.claims()) == ["failed", "ready"]
 
 
 @pytest.mark.exhaustive

@@ -71,11 +71,14 @@ def test_invalid_slot_is_reported_and_its_correction_evicts_no_pod(cluster):
 
 
 @pytest.mark.slow
-def test_machine_that_cannot_accept_pods_is_powered_off(cluster):
+def test_machine_that_cannot_accept_pods_is_powered_off_once_no_pod_waits(cluster):
     claim = start_boot(cluster, taints=(STARTING,))
     run_without_operator(cluster)
     cluster.run(20)
-    assert (cluster.phase(claim), cluster.commands()) == ("failed", ["on", "off"])
+    assert (cluster.phase(claim), cluster.commands()) == ("failed", ["on"])
+    assert cluster.slot().status.display_status == "Problem"
+    cluster.client.delete(Pod, "work", NAMESPACE)
+    cluster.until("off", lambda: cluster.commands() == ["on", "off"], within=700, step=30)
 
 
 @pytest.mark.slow
@@ -121,13 +124,17 @@ def test_short_heartbeat_loss_while_a_patch_fails_evicts_no_pod(cluster, delay):
 )
 def test_pod_keeps_a_broken_machine_on_only_for_a_limited_time(cluster, monkeypatch, pod, is_hung, limit):
     monkeypatch.setattr(overdue, "MAX_RECOVERY_WAIT", timedelta(seconds=1600))
-    start_boot(cluster, pod)
+    claim = start_boot(cluster, pod)
     run_without_operator(cluster)
     cluster.set_taints(STARTING)
     cluster.set_behaviour("m", kubelet_hung=is_hung)
     cluster.run(limit - 300)
-    assert cluster.commands() == ["on"]
-    cluster.until("off", lambda: "off" in cluster.commands(), within=300, step=5)
+    assert (cluster.phase(claim), cluster.commands()) == ("booting", ["on"])
+    if is_hung:
+        cluster.run(300)
+        assert (cluster.phase(claim), "off" in cluster.commands()) == ("failed", False)
+    else:
+        cluster.until("off", lambda: "off" in cluster.commands(), within=300, step=5)
 
 
 @pytest.mark.slow

@@ -4,6 +4,7 @@ from datetime import timedelta
 from itertools import pairwise
 
 import pytest
+from virtual.activity import ACTIVITY_CHECK
 from virtual.cluster import NAMESPACE
 from virtual.drivers import redfish_slot_spec
 from virtual.pending_pods import CAPACITY, create_pending_pod
@@ -18,6 +19,7 @@ from homelab_autoscaler.actions import modes, reclaims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.claim.attempts import is_exhausted
 from homelab_autoscaler.power.result import ExitCode, PowerResult
+from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.freeze import Freeze
 
 SSH = {"ssh": {"host": "m", "secretName": "ssh", "hostKey": f"ssh-ed25519 {'A' * 68}"}}
@@ -71,11 +73,19 @@ def has_returned(cluster):
     return cluster.commands() == ONE_POWER_CYCLE and cluster.power() == "up"
 
 
-def assert_pod_runs_after_the_next_boot(cluster, within=15):
+def wait_until_scheduled(cluster, sleep, within=15):
+    if sleep == "keepNode":  # Without a restart of the kubelet, a resume looks like the end of a network outage.
+        back_at, end = cluster.seconds, Boot.read(cluster.slot()).command.at + timedelta(seconds=595)
+        assert_cordoned_until(cluster, lambda: cluster.time.now() >= end, within=600)
+        within += back_at + 600 - cluster.seconds
+    cluster.until("scheduled", lambda: scheduled_on(cluster), within=within)
+
+
+def assert_pod_runs_after_the_next_boot(cluster, sleep=None, within=15):
     assert_cordoned_until(cluster, lambda: cluster.power() in {"off", "booting"}, within=95)
     assert_cordoned_until(cluster, lambda: cluster.commands() == ONE_POWER_CYCLE, within=2)
     assert_cordoned_until(cluster, lambda: has_returned(cluster), within=80)
-    cluster.until("scheduled", lambda: scheduled_on(cluster), within=within)
+    wait_until_scheduled(cluster, sleep, within)
     cluster.run(5)
     assert (cluster.commands(), [job.name for job in cluster.jobs() if not job.finished]) == (ONE_POWER_CYCLE, [])
     assert not {"JobDeleted", "NoMachineToWake"} & set(cluster.reasons())
@@ -112,7 +122,7 @@ def test_packets_start_after_the_job_and_the_pod_runs_only_after_the_machine_has
     cluster.until("a packet", lambda: card.packets, within=3)
     if crashes:
         cluster.restart()
-    assert_pod_runs_after_the_next_boot(cluster)
+    assert_pod_runs_after_the_next_boot(cluster, options.get("sleep"))
 
 
 @exhaustive
@@ -125,7 +135,7 @@ def test_machine_goes_and_returns_while_the_operator_is_down(cluster, card, slee
     cluster.run(120)
     assert (card.packets[-1] < cluster.seconds - 20) == bool(sleep), "only the operator can see a new boot ID"
     cluster.start()
-    cluster.until("scheduled", lambda: scheduled_on(cluster), within=15)
+    wait_until_scheduled(cluster, sleep)
     assert has_returned(cluster)
 
 
@@ -135,7 +145,7 @@ def test_operator_stops_a_sender_that_cannot_see_the_machine(cluster, card, slee
     card.drops_probes = True
     begin_shutdown(cluster, sleep=sleep, boot_seconds=20)
     create_pending_pod(cluster.client, "p")
-    assert_pod_runs_after_the_next_boot(cluster, within=25)
+    assert_pod_runs_after_the_next_boot(cluster, sleep, within=25)
     assert card.packets[-1] < cluster.seconds - 3
 
 
@@ -148,7 +158,7 @@ def test_node_that_becomes_ready_again_during_its_shutdown_gets_no_pod(cluster, 
     for ready in (False, True):
         cluster.simulated_machine("m").kubelet.agent.set_ready(ready=ready)
         cluster.run(15)
-    assert_pod_runs_after_the_next_boot(cluster)
+    assert_pod_runs_after_the_next_boot(cluster, sleep)
 
 
 @exhaustive
@@ -222,7 +232,7 @@ def test_packets_stop_and_the_machine_stays_off_if_the_new_claim_is_deleted(clus
     cluster.delete_claim(next(claim for claim in cluster.claims() if claim.wants_machine), Reason.DELETED_BY_HAND)
     deleted_at = cluster.seconds
     assert_cordoned_until(cluster, lambda: cluster.power() == "off", within=90)
-    cluster.until("no claim", lambda: not cluster.claims(), within=300, step=10)
+    cluster.until("no claim", lambda: not cluster.claims(), within=730, step=10)
     assert (cluster.power(), card.packets[-1] <= deleted_at + 1) == ("off", True)
 
 
@@ -345,7 +355,8 @@ def test_machine_that_a_user_boots_after_failed_wakes_stays_on_only_for_a_waitin
 def test_waiting_pod_gets_a_machine_that_a_user_boots_soon_after_its_startup_has_failed(
     cluster, node_objects, has_owner
 ):
-    break_startup_script(cluster, {"killIfCommands": ["game"] * has_owner}, node_objects=node_objects)
+    owner = {"killIfCommands": ["game"], "activityCheck": ACTIVITY_CHECK}
+    break_startup_script(cluster, owner if has_owner else {}, node_objects=node_objects)
     cluster.press_power_button()
     cluster.run(60)
     assert (cluster.power(), any(claim.phase == "ready" for claim in cluster.claims())) == ("up", True)
@@ -398,6 +409,7 @@ def wake_jobs(cluster):
 @pytest.mark.parametrize("slot", [wake_on_lan_slot_spec(), redfish_slot_spec("m")], ids=["packet", "BMC"])
 @pytest.mark.parametrize("is_node", [True, False])
 def test_claimed_machine_that_goes_down_is_woken_under_the_same_claim(cluster, slot, is_node):
+    cluster.apply_group(wakeOnDemand={"idleTimeout": "1m"})
     (cluster.add_machine if is_node else cluster.add_standalone_machine)(slot=slot, boot_seconds=30)
     claim_until_ready(cluster)
     (claim,) = cluster.claims()
@@ -547,19 +559,19 @@ def test_custom_startup_keeps_running_after_the_boot_unless_it_is_forbidden(clus
 @pytest.mark.slow
 @pytest.mark.usefixtures("card")
 @pytest.mark.parametrize("has_device", [True, False])
-def test_failed_boot_is_followed_by_a_power_cycle_only_if_a_device_controls_the_power(cluster, has_device):
+def test_failed_boot_is_not_followed_by_a_power_cycle(cluster, has_device):
     slot = redfish_slot_spec("m") if has_device else wake_on_lan_slot_spec(shutdown=SSH) | {"shutdownPodSpec": None}
     cluster.add_machine(slot=slot, never_boots=True)
     modes.set_on(Actor(cluster.client, cluster.clock), cluster.slot(), None)
     cluster.until("the second attempt", lambda: any(claim.status.attempt == 2 for claim in cluster.claims()), step=20)
     cluster.run(120)
-    assert ("off" in cluster.commands()) == has_device
+    assert "off" not in cluster.commands()
 
 
 @pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.parametrize(("owner_boots", "loses_power"), [(True, True), (True, False), (False, True)])
-def test_machine_with_an_owner_is_reclaimed_only_if_it_still_runs_the_owners_boot(cluster, owner_boots, loses_power):
+def test_machine_with_an_owner_and_no_check_is_left_on_after_a_wake_job(cluster, owner_boots, loses_power):
     cluster.add_machine(slot=redfish_slot_spec("m") | {"killIfCommands": ["game"]}, on=owner_boots)
     cluster.kill_operator()
     cluster.run(60)
@@ -574,4 +586,5 @@ def test_machine_with_an_owner_is_reclaimed_only_if_it_still_runs_the_owners_boo
     cluster.run(150)
     modes.set_auto(Actor(cluster.client, cluster.clock), cluster.slot())
     cluster.run(120)
-    assert (cluster.power(), bool(cluster.get(NodeReclaim, "m"))) == (("off", False) if loses_power else ("up", True))
+    assert (cluster.power(), cluster.get(NodeReclaim, "m")) == ("up", None)
+    assert cluster.condition(cluster.slot(), "Waiting").reason == "LeftOn"

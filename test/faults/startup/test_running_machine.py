@@ -12,7 +12,6 @@ from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.lock import read_lock
-from homelab_autoscaler.slot.boot.record import PowerOffCommand
 
 STARTUP_TAINT = {"key": "example.com/starting", "effect": "NoSchedule"}
 PAST_ALL_TIMEOUTS = 1500
@@ -137,22 +136,6 @@ def test_machine_that_loses_power_while_claim_waits_gets_a_startup_with_a_new_de
 
 
 @pytest.mark.exhaustive
-def test_claim_times_out_when_machine_has_pending_shutdown_of_earlier_claim(cluster):
-    cluster.apply_group(nodeReadinessTaints=[STARTUP_TAINT])
-    cluster.add_machine()
-    first = cluster.claim_and_wait_until_ready()
-    cluster.set_taints(STARTUP_TAINT)
-    cluster.kill_operator()
-    cluster.client.patch(type(first), first.name, "lab", MergePatch({"metadata": {"finalizers": None}}))
-    cluster.delete_claim(first)
-    claim = cluster.create_claim(call=Call.MANUAL)
-    cluster.start()
-    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=PAST_ALL_TIMEOUTS)
-    assert cluster.reason(claim) == "ReadinessGateTimeout"
-    cluster.until("off", lambda: cluster.power() == "off")
-
-
-@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("call", "boot_seconds", "restarts"),
     [(Call.ADOPT, 300, True), (Call.ADOPT, 3, False)],
@@ -224,7 +207,7 @@ def test_claim_for_running_machine_outlasts_obstacle(cluster, obstacle):
     assert cluster.commands() == []
 
 
-def test_claim_keeps_waiting_when_pending_shutdown_is_removed(cluster):
+def test_claim_keeps_waiting_when_boot_record_is_removed(cluster):
     start_machine_without_slot(cluster)
     claim = create_slot_and_claim(cluster)
     cluster.run(30)

@@ -131,11 +131,9 @@ def test_startup_waits_while_unrelated_job_has_its_job_name(cluster):
 
 
 @pytest.mark.parametrize(
-    ("response", "commands"),
-    [(RBAC_DENIAL, []), (DenialResponse(504, "Timeout", "no reply"), ["off"])],
-    ids=["rejected", "unknown"],
+    "response", [RBAC_DENIAL, DenialResponse(504, "Timeout", "no reply")], ids=["rejected", "unknown"]
 )
-def test_deleted_claim_skips_shutdown_only_if_job_was_certainly_not_created(cluster, response, commands):
+def test_deleted_claim_ends_without_a_command_if_its_job_was_not_created(cluster, response):
     cluster.add_machine()
     denier = RequestDenier([(RequestPattern("POST", ".*/jobs", dry_run=response is RBAC_DENIAL), response)])
     cluster.intercept_requests(denier.respond)
@@ -144,7 +142,7 @@ def test_deleted_claim_skips_shutdown_only_if_job_was_certainly_not_created(clus
     cluster.delete_claim(claim)
     denier.rules.clear()
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=200)
-    assert cluster.commands() == commands
+    assert cluster.commands() == []
 
 
 def reclaim(cluster, _claim):
@@ -153,22 +151,26 @@ def reclaim(cluster, _claim):
 
 
 @pytest.mark.parametrize(
-    ("is_trigger", "change", "expected_message", "commands"),
+    ("is_trigger", "change", "expected_message", "is_awaited"),
     [
-        (sets_phase_booting, VirtualCluster.delete_claim, "was not started: the operation is no longer needed", []),
-        (unsuspends_job, VirtualCluster.delete_claim, "was stopped: the operation is no longer needed", ["off"]),
-        (unsuspends_job, reclaim, "was stopped: the machine is reclaimed by its owner", []),
+        (sets_phase_booting, VirtualCluster.delete_claim, "was not started: the operation is no longer needed", False),
+        (unsuspends_job, VirtualCluster.delete_claim, "was stopped: the operation is no longer needed", True),
+        (unsuspends_job, reclaim, "was stopped: the machine is reclaimed by its owner", False),
     ],
     ids=["claim deleted before", "claim deleted after", "reclaimed after"],
 )
 @pytest.mark.matrix
-def test_startup_job_is_deleted_if_claim_ends_during_unsuspend(cluster, is_trigger, change, expected_message, commands):
+def test_startup_job_is_deleted_if_claim_ends_during_unsuspend(
+    cluster, is_trigger, change, expected_message, is_awaited
+):
     cluster.add_machine()
     claim = cluster.create_claim()
     RequestHook(cluster, is_trigger, action=lambda: change(cluster, claim))
     cluster.run(10)
     assert [text.split(" ", 2)[2] for text in event_messages(cluster, "ScaleUpDeferred")] == [expected_message]
-    assert cluster.commands() == commands
+    assert (cluster.commands(), cluster.phase(claim) == "booting") == ([], is_awaited)
+    if is_awaited:
+        cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=150, step=30)
     assert not is_locked(cluster)
 
 

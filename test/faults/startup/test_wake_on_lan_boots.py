@@ -4,6 +4,7 @@ import json
 from datetime import datetime
 
 import pytest
+from virtual.activity import ACTIVITY_CHECK
 from virtual.cli import run_cli
 from virtual.queries import is_off_and_idle
 from virtual.wake_on_lan import network_card, wake_on_lan_slot_spec
@@ -89,7 +90,9 @@ def test_machine_that_boots_after_the_job_is_used_or_powered_off(cluster, card, 
     cluster.until("off", lambda: is_off_and_idle(cluster), step=10)
 
 
-@pytest.mark.parametrize("slot", [{}, {"killIfCommands": ["steam"]}], ids=["plain", "owned"])
+@pytest.mark.parametrize(
+    "slot", [{}, {"killIfCommands": ["steam"], "activityCheck": ACTIVITY_CHECK}], ids=["plain", "owned"]
+)
 def test_claim_is_ready_with_its_node_although_the_last_address_does_not_answer(cluster, card, slot):
     card.drops_probes = True
     cluster.apply_group(nodeObjects="Keep")
@@ -99,7 +102,7 @@ def test_claim_is_ready_with_its_node_although_the_last_address_does_not_answer(
         claim = cluster.create_claim()
         cluster.run(20)
         assert cluster.phase(claim) == "ready"
-        cluster.delete_claim(claim)
+        cluster.delete_claim(claim, "DeletedByHand")
         cluster.until("off", lambda: cluster.slot().status.display_status == "Off", step=10)
     assert cluster.commands() == ["on", "off"] * 2
     assert "JobDeleted" not in cluster.reasons()

@@ -1,9 +1,7 @@
-"""A machine is still powered off when its claim, a finalizer or a Job is forcibly removed.
-
-The pending progress recorded on the slot is enough to do that.
-"""
+"""A machine that responds is still powered off when its claim, a finalizer or a Job is forcibly removed."""
 
 import pytest
+from virtual.drivers import redfish_slot_spec
 from virtual.queries import is_off_and_idle, job_commands
 
 from homelab_api import names
@@ -19,10 +17,6 @@ def annotate(cluster, **annotations):
     cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": {"annotations": annotations}}))
 
 
-def has_pending_shutdown(cluster):
-    return bool(Boot.read(cluster.slot()).claim_uid)
-
-
 def force_delete_claim(cluster, claim):
     """Remove the claim and its finalizers while the operator is down, so it never sees the deletion."""
     cluster.kill_operator()
@@ -34,7 +28,7 @@ def force_delete_claim(cluster, claim):
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("when", ["power-on sent", "ready", "hung", "never joins"])
-def test_machine_is_powered_off_after_claim_is_force_deleted(cluster, when):
+def test_machine_is_powered_off_after_claim_is_force_deleted_only_if_it_responds(cluster, when):
     cluster.add_machine()
     if when == "never joins":
         cluster.set_behaviour("m", join_refused=True)
@@ -49,15 +43,13 @@ def test_machine_is_powered_off_after_claim_is_force_deleted(cluster, when):
         cluster.run(120)
     cluster.set_power_script("off", "m", seconds=30.0)
     force_delete_claim(cluster, claim)
-    cluster.run(2)
-    assert not cluster.increase_size(), "a machine that may be on is not available for scale-up"
-    assert cluster.condition(cluster.slot(), "ShutdownPending").reason == "ClaimMissing"
-    cluster.until("off", lambda: cluster.power() == "off")
-    cluster.until("off and idle", lambda: is_off_and_idle(cluster, expect_node_deleted=when != "hung"), within=7200)
-    assert job_commands(cluster) == ["on", "off"]
+    if when in {"hung", "never joins"}:
+        cluster.run(1500)
+        assert (job_commands(cluster), cluster.slot().status.display_status) == (["on"], "Off")
+    else:
+        cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=400)
+        assert job_commands(cluster) == ["on", "off"]
     assert names.FINALIZER_SLOT not in cluster.slot().metadata.finalizers
-    assert not has_pending_shutdown(cluster)
-    assert not cluster.condition(cluster.slot(), "ShutdownPending")
     assert cluster.increase_size(), "the slot is available again"
 
 
@@ -74,7 +66,7 @@ def test_removed_finalizer_of_active_claim_is_restored(cluster):
 
 
 @pytest.mark.exhaustive
-def test_removed_slot_finalizer_is_restored_while_shutdown_is_pending(cluster):
+def test_removed_slot_finalizer_is_restored_while_machine_is_on(cluster):
     cluster.add_machine()
     cluster.claim_and_wait_until_ready()
     cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": {"finalizers": None}}))
@@ -82,29 +74,17 @@ def test_removed_slot_finalizer_is_restored_while_shutdown_is_pending(cluster):
     assert names.FINALIZER_SLOT in cluster.slot().metadata.finalizers
 
 
-@pytest.mark.slow
-def test_pending_shutdown_that_keeps_failing_sets_power_unknown(cluster):
-    cluster.add_machine(join_refused=True)
+@pytest.mark.exhaustive
+def test_abandon_annotation_ends_the_report_of_a_silent_machine(cluster):
+    cluster.add_machine(slot=redfish_slot_spec("m"), join_refused=True)
     claim = cluster.create_claim()
-    cluster.until("power-on sent", lambda: cluster.commands() == ["on"], step=0.2)
-    cluster.set_power_script("off", "m", commands_sent=0, code=1)
+    cluster.run(30)
     force_delete_claim(cluster, claim)
-    cluster.until("PowerUnknown is set", lambda: cluster.condition(cluster.slot(), "PowerUnknown"), within=7200)
-    assert cluster.reasons("m").count("PowerUnknown") == 1
-    assert not has_pending_shutdown(cluster)
-    assert cluster.slot().status.phase == "off"
-
-
-def test_abandon_annotation_clears_pending_shutdown(cluster):
-    cluster.add_machine(join_refused=True)
-    claim = cluster.create_claim()
-    cluster.until("power-on sent", lambda: cluster.commands() == ["on"], step=0.2)
-    cluster.set_power_script("off", "m", commands_sent=0, code=1)
-    force_delete_claim(cluster, claim)
-    cluster.run(10)
+    cluster.until("reported", lambda: cluster.condition(cluster.slot(), "PowerUnknown"), within=900, step=30)
     annotate(cluster, **{names.ANNOTATION_ABANDON: cluster.slot().uid})
-    cluster.until("pending shutdown cleared", lambda: not has_pending_shutdown(cluster))
-    cluster.until("reported off", lambda: cluster.slot().status.phase == "off")
+    cluster.run(400)
+    assert not cluster.condition(cluster.slot(), "PowerUnknown")
+    assert (cluster.slot().status.display_status, cluster.reasons("m").count("PowerUnknown")) == ("Off", 1)
 
 
 @pytest.mark.exhaustive
@@ -120,7 +100,7 @@ def test_unused_and_idle_slots_only_have_the_finalizer_that_saves_their_settings
 
 
 @pytest.mark.exhaustive
-def test_unneeded_finalizers_are_removed_and_lost_pending_shutdown_is_carried_out(cluster):
+def test_unneeded_finalizers_are_removed_and_machine_with_lost_record_is_powered_off(cluster):
     cluster.add_machine()
     cluster.add_machine("n")
     claim = cluster.claim_and_wait_until_ready()
