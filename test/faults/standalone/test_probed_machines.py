@@ -57,7 +57,7 @@ def test_idle_slots_cause_no_writes_even_after_restart(cluster):
     cluster.add_standalone_machine()
     cluster.add_standalone_machine("off")
     cluster.apply_schedule()
-    cluster.advance_to("09:08")
+    cluster.advance_to("09:12")
     cluster.restart()
     cluster.prober.attempts.clear()
     versions = [obj.metadata.resource_version for obj in (cluster.slot(), cluster.slot("off"), *cluster.claims())]
