@@ -190,11 +190,14 @@ def test_gaming_pc_wakes_for_a_job_and_is_never_powered_off_while_its_owner_has_
     # The default tolerations in the chart of NVIDIA's device plugin
     start_daemon_set(cluster, "plugin", {"key": "nvidia.com/gpu", "operator": "Exists", "effect": "NoSchedule"})
     start_daemon_set(cluster, "discovery", {"key": "nvidia.com/gpu", "value": "present", "effect": "NoSchedule"})
+    cluster.scripts.use["gaming-pc"].login = "alice is logged in"
     apply_pool(cluster, "gaming-pc")
-    cluster.until("left to its owner", lambda: cluster.get(NodeReclaim, "gaming-pc", POOLS_NAMESPACE), step=30)
+    cluster.run(720)
+    assert "alice is logged in" in cluster.condition(cluster.get(Node, "gaming-pc", POOLS_NAMESPACE), "Waiting").message
     assert ledger(cluster) == {"gaming-pc": []}
     cluster.press_power_button("gaming-pc")  # the first "off" in the ledger
     wait_for_power(cluster, "off", "gaming-pc")
+    cluster.scripts.use["gaming-pc"].login = ""
 
     start_job(cluster, *read("gaming-pc/job.yaml"), seconds=300)
     wait_for_pods(cluster, "default", "Running")

@@ -22,8 +22,7 @@ OPERATOR = "system:serviceaccount:homelab:*"
 def test_startup_and_shutdown_with_stale_reads_send_each_command_once(cluster, resource, revisions_behind):
     """A stale uncached check can cancel the Job, so that the claim fails at its deadline.
 
-    A Job that was never unsuspended needs no shutdown. One that was unsuspended and then cancelled gets a shutdown as a
-    precaution.
+    The machine then never responds, so it gets no shutdown either.
     """
     cluster.add_machine()
     cluster.until("observed", lambda: cluster.slot().status.phase == "off")
@@ -42,15 +41,8 @@ def test_startup_and_shutdown_with_stale_reads_send_each_command_once(cluster, r
     assert became_ready or revisions_behind > 2, "a small lag must not fail the boot"
     if became_ready:
         assert cluster.commands() == ["on", "off"]
-    elif was_startup_unsuspended(cluster):
-        assert cluster.commands() == ["off"]
     else:
         assert cluster.commands() == []
-
-
-def was_startup_unsuspended(cluster):
-    changed = (write for write in cluster.writes() if write.resource == "jobs" and "spec.suspend" in write.fields)
-    return any(write.name.endswith("-startup") for write in changed)
 
 
 @pytest.mark.exhaustive

@@ -7,13 +7,14 @@ slot with an annotation, which tells the operator to stop waiting for the power-
 from datetime import timedelta
 
 import pytest
+from virtual.cli import run_cli
+from virtual.drivers import redfish_slot_spec
 from virtual.queries import is_off_and_idle, job_commands
 
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import NodeClaim, NodeReclaim, SlotCondition
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.boot import Boot
 
 pytestmark = pytest.mark.faults
 
@@ -33,6 +34,10 @@ def record_statuses(cluster, claim):
 
     cluster.plane.server.writes.subscribe(record)
     return statuses
+
+
+def power_unknown(cluster):
+    return cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN)
 
 
 def last_claim(cluster):
@@ -61,13 +66,13 @@ def test_deleted_claim_uses_valid_end_reason_annotation_or_default(cluster, anno
 
 @pytest.mark.exhaustive
 def test_cancelled_boot_deletes_startup_job_before_creating_shutdown_job(cluster):
-    cluster.add_machine()
+    cluster.add_machine(boot_seconds=15)
     cluster.set_power_script("on", "m", hangs=True)
     claim = cluster.create_claim()
     cluster.until("power-on sent", lambda: cluster.commands() == ["on"], step=0.2)
     since = cluster.plane.server.store.revision
     cluster.delete_claim(claim)
-    cluster.until("power-off sent", lambda: "off" in cluster.commands(), within=30)
+    cluster.until("power-off sent", lambda: "off" in cluster.commands(), within=60)
     order = [
         (write.verb, "startup" if "-startup" in write.name else "shutdown")
         for write in cluster.writes(since)
@@ -150,64 +155,50 @@ def test_claim_keeps_finalizer_while_its_job_runs(cluster):
     assert all(job.finished for job in cluster.jobs())
 
 
-def claim_with_unconfirmed_shutdown(cluster):
-    """Return a claim whose machine was powered on, never joined, and failed every shutdown."""
-    cluster.add_machine(join_refused=True)
-    claim = cluster.create_claim()
-    cluster.set_power_script("off", "m", commands_sent=0, code=1)
-    cluster.until("failed", lambda: cluster.phase(claim) == "failed", step=5)
-    cluster.until("finalizer removed", lambda: not cluster.refetch(claim).committed, step=10)
-    return claim
-
-
 @pytest.mark.exhaustive
-def test_deleted_claim_with_unconfirmed_shutdown_keeps_reason_and_reports_power_unknown(cluster):
+def test_deleted_claim_of_silent_machine_keeps_reason_and_reports_that_it_may_be_on(cluster):
     cluster.add_machine(join_refused=True)
     claim = cluster.create_claim()
-    cluster.set_power_script("off", "m", commands_sent=0, code=1)
     cluster.until("power-on sent", lambda: cluster.commands() == ["on"], step=0.2)
     statuses = record_statuses(cluster, claim)
     cluster.delete_claim(claim)
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone", step=10)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=800, step=10)
     assert last_claim(cluster).reason == "NodeDeleted"
     final_conditions = {entry["type"]: (entry["status"], entry["reason"]) for entry in statuses[-1]["conditions"]}
-    assert final_conditions["PowerUnknown"] == ("True", "ShutdownNotConfirmed")
-    assert cluster.reasons("m").count("PowerUnknown") == 1
     assert final_conditions["MachineObservedOff"] == ("Unknown", "ShutdownNotConfirmed")
-    assert cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN)
+    assert cluster.commands() == ["on"]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("resolution", ["seen on", "a shutdown that works", "abandoned"])
+@pytest.mark.parametrize("resolution", ["seen on", "forced off", "abandoned"])
 @pytest.mark.matrix
-def test_power_unknown_clears_when_machine_is_seen_on_shut_down_or_abandoned(cluster, resolution):
-    status = cluster.refetch(claim_with_unconfirmed_shutdown(cluster)).status
-    assert (status.reason, status.shutdown_attempts) == ("ReadinessGateTimeout", 3)
-    assert cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN).reason == "ShutdownNotConfirmed"
-    assert cluster.power() == "up"
+def test_power_unknown_clears_when_machine_is_seen_on_forced_off_or_abandoned(cluster, resolution):
+    cluster.add_machine(join_refused=True, slot=redfish_slot_spec("m"))
+    claim = cluster.create_claim()
+    cluster.until("PowerUnknown", lambda: power_unknown(cluster), step=50)
+    status = cluster.refetch(claim).status
+    assert (status.reason, status.shutdown_attempts) == ("ReadinessGateTimeout", 0)
+    assert (power_unknown(cluster).reason, cluster.power()) == ("NotResponding", "up")
     match resolution:
         case "seen on":
             cluster.set_behaviour("m", join_refused=False)
-            expected_reason = "ObservedOn"
-        case "a shutdown that works":
-            cluster.scripts.scripts.clear()
-            next_claim = cluster.create_claim()
-            cluster.until("it fails, too", lambda: cluster.phase(next_claim) == "failed", step=5)
-            expected_reason = "ShutdownSucceeded"
+        case "forced off":
+            run_cli(cluster, "off m --force")
         case "abandoned":
             cluster.run(600)
-            assert cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN), "time alone does not clear it"
+            assert power_unknown(cluster), "time alone does not clear it"
             annotate(cluster, cluster.slot(), abandon=cluster.slot().uid)
-            expected_reason = "Abandoned"
-    cluster.until("known", lambda: not cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN), within=900)
-    found = next(entry for entry in cluster.slot().status.conditions if entry.type == SlotCondition.POWER_UNKNOWN)
-    assert found.reason == expected_reason
+    cluster.until("known", lambda: not power_unknown(cluster), within=120, step=5)
     cluster.run(5)
+    assert [reason for reason in cluster.reasons("m") if reason in {"PowerUnknown", "PowerKnown"}] == [
+        "PowerUnknown",
+        "PowerKnown",
+    ]
     assert names.ANNOTATION_ABANDON not in cluster.slot().metadata.annotations
 
 
 @pytest.mark.exhaustive
-def test_superseded_claim_passes_pending_shutdown_to_newer_claim(cluster):
+def test_superseded_claim_passes_its_booting_machine_to_newer_claim(cluster):
     cluster.add_machine()
     old = cluster.create_claim()
     cluster.until("power-on sent", lambda: cluster.commands() == ["on"], step=0.2)
@@ -215,9 +206,9 @@ def test_superseded_claim_passes_pending_shutdown_to_newer_claim(cluster):
     new = cluster.create_manual_claim("newer")
     cluster.until("superseded", lambda: cluster.reason(old) == "Superseded")
     cluster.until("committed", lambda: cluster.refetch(new).committed, within=900)
-    assert Boot.read(cluster.slot()).carried_over
     cluster.until("finalizer removed", lambda: not cluster.refetch(old).committed, within=120)
-    assert Boot.read(cluster.slot()).claim_uid == new.uid
+    cluster.until("ready", lambda: cluster.phase(new) == "ready", within=120)
+    assert cluster.commands() == ["on"]
     assert "ClaimSuperseded" in cluster.reasons(old.name)
     cluster.run(1800)
     assert cluster.phase(old) == "failed", "a superseded claim stays failed"
@@ -264,7 +255,7 @@ def test_finished_claim_is_deleted_after_ttl(cluster, ttl):
     cluster.add_machine(join_refused=True)
     claim = cluster.create_claim(ttl_seconds_after_finished=ttl)
     cluster.until("ended", lambda: cluster.phase(claim) == "failed", step=5)
-    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
+    cluster.until("finalizer removed", lambda: not cluster.refetch(claim).committed, within=120)
     ended = cluster.refetch(claim).status.finished_at
     until = ended + timedelta(seconds=ttl or 3600)
     if cluster.clock.now() < until:

@@ -63,7 +63,7 @@ def test_claim_can_be_deleted_when_startup_pod_never_ran(cluster):
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("stopped", [False, True], ids=["operator running", "operator down"])
-def test_machine_is_powered_off_one_boot_timeout_after_its_node_is_deleted(cluster, stopped):
+def test_claim_fails_one_boot_window_after_its_node_is_deleted(cluster, stopped):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     if stopped:
@@ -74,12 +74,13 @@ def test_machine_is_powered_off_one_boot_timeout_after_its_node_is_deleted(clust
         cluster.start()
     cluster.run(5)
     assert cluster.condition(cluster.refetch(claim), ClaimCondition.MACHINE_OBSERVED_OFF)
-    assert cluster.commands() == ["on"], "no power command before the grace is over"
+    assert cluster.commands() == ["on"], "no power command within the boot window"
     cluster.run(cluster.settings.boot_budget)
     assert cluster.reason(claim) == "MachineGone"
     assert cluster.target_size() == 0
-    cluster.until("off", lambda: cluster.power() == "off", within=600)
-    assert cluster.commands() == ["on", "off"]
+    cluster.run(600)
+    assert not cluster.refetch(claim).committed
+    assert cluster.commands() == ["on"], "a machine that does not respond gets no power-off"
 
 
 @pytest.mark.exhaustive

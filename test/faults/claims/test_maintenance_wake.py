@@ -286,6 +286,7 @@ def test_failed_boot_is_reported_and_retried_after_the_delay(cluster, monkeypatc
     long_ago = format_time(START - timedelta(days=15))
     cluster.client.patch_status(cluster.slot(), {"lastStartupTime": long_ago, "lastShutdownTime": long_ago})
     cluster.until("the failure is reported", lambda: boot_failure(cluster), within=2000, step=10)
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)  # A user repairs the machine.
     cluster.set_behaviour("m", dead=False)
     cluster.run(540)
     assert (requesting(cluster), "MaintenanceBootFailed" in cluster.reasons()) == ([], True)

@@ -151,7 +151,7 @@ def test_machine_stays_on_after_its_power_button_is_pressed(cluster):
     keep_off(cluster)
     cluster.press_power_button()
     cluster.run(110)
-    assert (cluster.power(), cluster.claims()) == ("up", [])
+    assert (cluster.power(), [claim.spec.request.call for claim in cluster.claims()]) == ("up", ["ManualPowerOn"])
     cluster.until("off", lambda: cluster.power() == "off", step=30)
 
 

@@ -9,6 +9,7 @@ from datetime import timedelta
 import pytest
 from virtual.activity import ACTIVITY_CHECK
 from virtual.autoscaler import VirtualAutoscaler
+from virtual.cli import run_cli
 from virtual.cluster import NAMESPACE
 from virtual.daemon_sets import DaemonSet
 from virtual.pending_pods import CAPACITY, create_pending_pod
@@ -133,7 +134,15 @@ def power_test(cluster):
     yield
 
 
+@contextmanager
+def wake(cluster):
+    create_pool(cluster, manualPowerOn={"keepFor": "2m"})
+    run_cli(cluster, "wake m")
+    yield
+
+
 SCENARIOS = {
+    Call.WAKE: (wake, ["on", "off"]),
     Call.SCRIPT: (script, ["on", "off"]),
     Call.POWER_TEST: (power_test, ["on", "off"]),
     Call.DEPENDENCY: (dependency, ["on", "off"]),

@@ -542,13 +542,14 @@ class TestPrecedence:
 
 
 @pytest.mark.exhaustive
-def test_hung_adopted_machine_is_powered_off_when_its_window_closes(cluster):
+def test_hung_adopted_machine_gets_no_power_off_after_its_window_until_it_responds(cluster):
     add_running_machine(cluster)
     cluster.apply_schedule(schedule=window(-60, 30), mode="OnDemand")
     cluster.run(10)
     cluster.set_behaviour("m", kubelet_hung=True)
-    cluster.advance_to("09:29")
-    assert (cluster.slot().status.last_claim.reason, job_commands(cluster)) == ("MachineGone", [])
+    cluster.advance_to("09:40")
+    assert (cluster.slot().status.last_claim.phase, job_commands(cluster)) == ("completed", [])
+    cluster.set_behaviour("m", kubelet_hung=False)
     wait_until_off(cluster, within=600)
     assert job_commands(cluster) == ["off"]
 
@@ -567,23 +568,27 @@ class TestRequestsThatDoNotWake:
         assert (sources(cluster), job_commands(cluster)) == (before, [])
 
     @pytest.mark.matrix(short=2)
-    @pytest.mark.parametrize("end", ["power cut", "off", "auto"])
-    def test_hung_machine_is_powered_off_only_when_it_is_no_longer_wanted(self, cluster, untested, end):
+    @pytest.mark.parametrize("end", ["power cut", "off m --force", "off m", "auto m"])
+    def test_hung_machine_is_powered_off_only_by_force_or_once_it_responds(self, cluster, untested, end):
         add_running_machine(cluster, untested=untested, **POWER_CUT_POOL)
         cluster.set_behaviour("m", kubelet_hung=True)
         cluster.run(1800)
-        assert (cluster.slot().status.last_claim.reason, cluster.slot().status.phase) == ("MachineGone", "off")
+        assert (cluster.slot().status.last_claim.phase, cluster.slot().status.phase) == ("completed", "off")
         assert not job_commands(cluster)
         assert not cluster.condition(cluster.slot(), "NeedsHuman")
         if end == "power cut":
             cluster.ups.report(LOW_BATTERY)
         else:
-            run_cli(cluster, f"{end} m")
+            run_cli(cluster, end)
+        if end in {"off m", "auto m"}:
+            cluster.run(300)
+            assert not job_commands(cluster)
+            cluster.set_behaviour("m", kubelet_hung=False)
         wait_until_off(cluster)
         assert job_commands(cluster) == ["off"]
 
     @pytest.mark.matrix
-    @pytest.mark.parametrize("seconds", [60, 1200], ids=["ready claim", "failed claim"])
+    @pytest.mark.parametrize("seconds", [60, 1200], ids=["ready claim", "released claim"])
     def test_machine_whose_node_is_deleted_gets_no_power_command(self, cluster, untested, seconds):
         add_running_machine(cluster, untested=untested)
         lose_power(cluster, seconds)

@@ -1,6 +1,7 @@
 """A machine that runs without a claim stays on for the pods that need it."""
 
 import pytest
+from virtual.activity import ACTIVITY_CHECK
 from virtual.pending_pods import CAPACITY
 
 from homelab_api.core import Pod
@@ -15,6 +16,7 @@ def power_on_with_pod(cluster, **slot):
     cluster.add_machine(boot_seconds=5, slot=slot)
     cluster.delete_claim(cluster.claim_and_wait_until_ready())
     cluster.run(200)
+    assert cluster.power() == "off"
     cluster.kill_operator()
     cluster.press_power_button()
     cluster.run(20)
@@ -44,6 +46,7 @@ def test_pod_does_not_keep_a_machine_that_is_kept_off(cluster):
 
 
 def test_pod_does_not_take_a_machine_from_its_owner(cluster):
-    power_on_with_pod(cluster, killIfCommands=["steam"])
+    cluster.apply_group(manualPowerOn={"keepFor": "1h"})
+    power_on_with_pod(cluster, killIfCommands=["steam"], activityCheck=ACTIVITY_CHECK)
     cluster.run(100)
     assert (cluster.get(Pod, "work"), requests(cluster), cluster.slot().status.phase) == (None, [], "reclaimed")

@@ -106,7 +106,7 @@ def leave_pool(cluster, _claim):
     [
         (cordon, "On", "cordoned", "kubectl uncordon node-m"),
         (scale_down, "Stopping", "Cluster Autoscaler", "kubectl get pods -A --field-selector=spec.nodeName=node-m"),
-        (cut_power, "Problem", "no heartbeat", "homelab-autoscaler on m"),
+        (cut_power, "Starting", "does not respond", "homelab-autoscaler on m"),
         (block_drain, "Problem", "lab/stays", "kubectl get pods -A --field-selector=spec.nodeName=node-m"),
         (protect, "Problem", "spec.allowControlPlane", "homelab-autoscaler on m"),
         (reclaim, "Reclaimed", "rendering", "homelab-autoscaler return m"),
@@ -148,11 +148,10 @@ def test_machine_that_is_off_and_not_offered_because_of_a_cordon_shows_the_fix(c
     assert "kubectl uncordon node-m" in explain("m")
 
 
-def test_power_off_is_not_promised_for_owners_machine_without_kubelet(cluster, explain):
-    cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"killIfCommands": ["steam"]}}))
+def test_power_off_is_not_promised_for_a_machine_that_does_not_respond(cluster, explain):
     cluster.create_claim()
     cluster.run(5)
-    assert "Power it off only if its kubelet is running" in explain("m")
+    assert "Power it off only if it responds" in explain("m")
 
 
 def test_freeze_is_the_reason_why_a_machine_that_is_set_to_off_stays_on(cluster, explain):

@@ -136,7 +136,8 @@ def test_maintenance_wake_is_shown_before_during_and_after_its_end(cluster, cli)
     assert "a maintenance wake (its node is cordoned), until" in cli("explain", "m")
     assert json.loads(cli("status", "-o", "json"))["machines"][0]["maintenance"]["extendedUntil"]
     cluster.press_power_button()
-    cluster.until("not ready", lambda: cluster.slot().status.display_status == "Problem", step=10)
+    # The extension does not wake the machine.
+    cluster.until("silent", lambda: cluster.slot().status.display_status == "Off", within=120, step=10)
     assert "a maintenance wake (its node is cordoned), until" in cli("explain", "m")
 
 

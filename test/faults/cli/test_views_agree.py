@@ -5,6 +5,7 @@ from dataclasses import replace
 from datetime import timedelta
 
 import pytest
+from virtual.activity import ACTIVITY_CHECK
 
 from homelab_api import names
 from homelab_api.core import Pod
@@ -38,7 +39,9 @@ def read_views(cluster):
 
 @pytest.mark.slow
 def test_reclaim_and_return_is_not_shown_as_a_failure(cluster, cli):
-    cluster.add_machine(boot_seconds=5, stop_seconds=1, slot={"killIfCommands": ["steam"]})
+    cluster.add_machine(
+        boot_seconds=5, stop_seconds=1, slot={"killIfCommands": ["steam"], "activityCheck": ACTIVITY_CHECK}
+    )
     cluster.claim_and_wait_until_ready(call=Call.MANUAL)
     cluster.annotate(cluster.node(), {names.ANNOTATION_RECLAIM_REQUESTED: "true"})
     cluster.run(30)

@@ -18,6 +18,12 @@ pytestmark = pytest.mark.faults
 CLOSED = {"windows": [{"from": "20:00", "to": "21:00"}]}
 
 
+@pytest.fixture(autouse=True)
+def default_keep_for(cluster):
+    """Keep a woken machine on for as long as the operator does by default."""
+    cluster.apply_group(manualPowerOn=None)
+
+
 def user(cluster):
     return Actor(cluster.client, cluster.clock)
 

@@ -3,6 +3,7 @@
 from datetime import timedelta
 
 import pytest
+from virtual.activity import ACTIVITY_CHECK
 from virtual.cluster import NAMESPACE
 from virtual.drivers import redfish_slot_spec
 from virtual.kept_nodes import boots, sleeping_pool
@@ -18,6 +19,7 @@ from kube_sandbox.kubelet.runtime import RUN_SECONDS
 pytestmark = pytest.mark.exhaustive
 
 ON_MACHINE = {"nodeSelector": {"kubernetes.io/hostname": "node-m"}}
+SHARED_PC = {"killIfCommands": ["game"], "activityCheck": ACTIVITY_CHECK}
 TOLERATE_ALL = [{"operator": "Exists"}]
 
 
@@ -54,7 +56,7 @@ def test_task_that_starts_during_a_rollout_finishes(cluster):
 
 @pytest.mark.parametrize("case", ["button", "owner", "claim"])
 def test_pod_that_tolerates_everything_does_not_undo_a_manual_shutdown(cluster, case):
-    slot = {"killIfCommands": ["game"]} if case == "owner" else None
+    slot = SHARED_PC if case == "owner" else None
     sleeping_pool(cluster, pool={"manualPowerOn": {"keepFor": "2h"}}, slot=slot)
     if case == "claim":
         cluster.claim_and_wait_until_ready(call=Call.MANUAL)
@@ -72,8 +74,8 @@ def test_pod_that_tolerates_everything_does_not_undo_a_manual_shutdown(cluster, 
 
 
 @pytest.mark.parametrize("suspends", [False, True])
-def test_rollout_wakes_a_pc_that_its_owner_turned_off_and_leaves_a_resumed_session_alone(cluster, suspends):
-    agent = sleeping_pool(cluster, pool={}, slot=redfish_slot_spec("m") | {"killIfCommands": ["game"]})
+def test_rollout_wakes_a_pc_that_its_owner_turned_off_or_suspended_and_powers_it_off_again(cluster, suspends):
+    agent = sleeping_pool(cluster, pool={}, slot=redfish_slot_spec("m") | SHARED_PC)
     cluster.set_behaviour("m", suspends=suspends)
     for seconds in (100, 900):
         cluster.press_power_button()
@@ -81,6 +83,4 @@ def test_rollout_wakes_a_pc_that_its_owner_turned_off_and_leaves_a_resumed_sessi
     agent.set_image("v2")
     cluster.run(1500)
     assert agent.images() == {"v2"}
-    assert cluster.power() == ("up" if suspends else "off")
-    if suspends:
-        assert cluster.get(NodeReclaim, "m").spec.source == "PowerButton"
+    assert (cluster.power(), cluster.get(NodeReclaim, "m")) == ("off", None)

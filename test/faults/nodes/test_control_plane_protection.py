@@ -55,7 +55,7 @@ def test_only_workers_get_a_slot_and_only_admin_markers_block_the_reclaim_of_a_p
 
 
 def ready_claim_with_marker(cluster, name):
-    cluster.add_machine(boot_seconds=10, slot={"killIfCommands": ["steam"]})
+    cluster.add_machine(boot_seconds=10)
     claim = cluster.claim_and_wait_until_ready()
     cluster.client.patch(CoreNode, "node-m", None, MergePatch(MARKERS[name]))
     return claim

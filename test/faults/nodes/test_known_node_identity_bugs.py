@@ -66,14 +66,14 @@ def test_instance_ids_match_node_provider_ids_and_resolve_to_group(cluster):
 def test_machine_that_cannot_join_is_reported_as_not_registered(cluster):
     cluster.add_machine(join_refused=True)
     cluster.run_autoscaler(1, 1500)
-    assert cluster.commands() == ["on", "off"] * 3
+    assert cluster.commands() == ["on"] * 3, "a machine that does not respond gets no power-off"
     failed = [claim for claim in cluster.claims() if str(claim.phase) == "failed"]
     assert all("did not register" in claim.status.message for claim in failed)
     assert cluster.condition(cluster.slot(), SlotCondition.EXHAUSTED)
 
 
 @pytest.mark.exhaustive
-def test_shutdown_is_not_confirmed_while_second_machine_uses_same_node_name(cluster):
+def test_slot_is_not_reported_off_while_second_machine_uses_same_node_name(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     twin = MachineSpec("twin", NodeSpec("node-m"), Behaviour().with_changes({"boot_seconds": 1.0}), initially_on=True)
@@ -82,9 +82,10 @@ def test_shutdown_is_not_confirmed_while_second_machine_uses_same_node_name(clus
     cluster.delete_claim(claim)
     cluster.run(1500)
     assert cluster.power() == "off"
-    assert cluster.refetch(claim).committed, "the node is still Ready, so a user must intervene"
+    assert cluster.slot().status.display_status == "Problem", "the node is still Ready, so a user must intervene"
     assert "3 shutdown Jobs" in cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN).message
-    assert cluster.commands().count("off") == 3
+    # The other machine's boot ID looks like a new boot, which ends the claim and its count of attempts.
+    assert cluster.commands().count("off") <= 5
     assert cluster.node() is not None
 
 

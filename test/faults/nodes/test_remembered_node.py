@@ -3,6 +3,7 @@
 import json
 
 import pytest
+from virtual.cli import run_cli
 from virtual.cluster import NAMESPACE
 from virtual.denials import RBAC_DENIAL, RequestDenier, RequestPattern
 from virtual.queries import is_off_and_idle, operator_writes_to
@@ -195,7 +196,8 @@ def test_forged_record_cannot_reclaim_or_protect_a_machine_without_the_policy(cl
     node = cluster.node()
     assert (node.metadata.labels["gpu"], node.spec.taints) == ("yes", [])
     assert names.ANNOTATION_RECLAIM_REQUESTED not in node.metadata.annotations
-    power_off(cluster)
+    run_cli(cluster, "off m")
+    cluster.until("off", lambda: is_off_and_idle(cluster), step=5)
 
 
 def test_removed_record_is_rebuilt(cluster):

@@ -5,7 +5,6 @@ from virtual.backup import Backup
 from virtual.queries import is_off_and_idle, job_commands
 from virtual.request_hooks import RequestHook
 
-from homelab_api import names
 from homelab_api.core import Job, Pod
 from homelab_api.v2alpha1 import Call, Group, NodeReclaim
 from homelab_autoscaler.slot.freeze import Freeze
@@ -65,9 +64,10 @@ def test_operator_recovers_machines_that_changed_power_state_since_backup(cluste
     assert cluster.power("unregistered") == "up"
 
     failing_claim = cluster.create_claim("unregistered")
-    cluster.until(
-        "off", lambda: cluster.phase(failing_claim) == "failed" and is_off_and_idle(cluster, "unregistered"), step=10
-    )
+    cluster.until("failed", lambda: cluster.phase(failing_claim) == "failed", step=10)
+    assert "off" not in cluster.commands("unregistered"), "it does not respond"
+    cluster.call_in_loop(cluster.simulated_machine("unregistered").reboot)  # A user restarts it.
+    cluster.until("off", lambda: is_off_and_idle(cluster, "unregistered"), step=10)
     for name in ("goes-off", "reboots", "unregistered"):
         cluster.claim_and_wait_until_ready(name)
     assert cluster.phase(stays_on_claim) == "ready"
@@ -123,9 +123,7 @@ def test_documented_restore_procedure_sends_no_power_command(restored_mid_shutdo
     cluster.call_in_loop(cluster.simulated_machine("workstation").reboot)
     cluster.run(600)
     reclaim_workstation(cluster)
-    (old,) = cluster.claims()
-    cluster.annotate(old, {names.ANNOTATION_ABANDON: old.uid})
-    cluster.run(10)
+    assert cluster.claims() == [], "the new boot has ended the restored claim"
     claim = cluster.create_claim(call=Call.MANUAL)
     freeze(cluster, None)
     cluster.run(900)

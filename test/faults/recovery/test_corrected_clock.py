@@ -183,6 +183,7 @@ class TestClockAhead:
 
     @pytest.mark.exhaustive
     def test_idle_answer_from_the_future_is_discarded(self, cluster):
+        cluster.apply_group(wakeOnDemand={"idleTimeout": "1m"})  # It stays on for that long after its boot.
         cluster.add_standalone_machine("nas", **FAST)
         modes.set_on(user(cluster), cluster.slot("nas"), None)
         cluster.run(60)

@@ -72,8 +72,8 @@ class TestOperatorClockJump:
         cluster.run(10)
         jump_clock(cluster, offset, corrected_after)
         cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=1000, step=5)
-        cluster.until("off", lambda: cluster.power() == "off", within=900, step=5)
-        assert cluster.commands() == ["on", "off"]
+        cluster.until("finalizer removed", lambda: not cluster.refetch(claim).committed, within=900, step=5)
+        assert cluster.commands() == ["on"]
 
     @pytest.mark.exhaustive
     @pytest.mark.parametrize(("offset", "corrected_after"), [BACK, FAR_AHEAD])

@@ -5,7 +5,6 @@ and "Webhook outages" in test/field-reports.md.
 """
 
 import pytest
-from virtual.queries import is_off_and_idle
 
 from homelab_autoscaler.runtime.errors import TransportError
 from kube_sandbox.apiserver import Fault
@@ -87,30 +86,34 @@ def test_claims_survive_twenty_minutes_without_heartbeats_from_whole_pool(cluste
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("is_deleted", [True, False], ids=["deleted", "MachineGone"])
-def test_hung_machine_is_powered_off_however_its_claim_ends(cluster, is_deleted):
-    """Off, hung and disconnected machines look the same. A power-off is harmless if already off."""
+def test_hung_machine_gets_no_power_off_however_its_claim_ends(cluster, is_deleted):
+    """A hung machine looks like one that is disconnected or updates its firmware."""
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.set_behaviour("m", kubelet_hung=True)
     cluster.run(120)
     if is_deleted:
         cluster.delete_claim(claim)
-    cluster.until("off", lambda: is_off_and_idle(cluster), within=300 if is_deleted else 1200, step=10)
-    assert cluster.commands() == ["on", "off"]
+    cluster.until(
+        "the claim has ended",
+        lambda: not any(entry.committed for entry in cluster.claims()),
+        within=300 if is_deleted else 1200,
+        step=10,
+    )
+    cluster.run(300)
+    assert (cluster.commands(), cluster.slot().status.phase) == (["on"], "off")
     assert cluster.increase_size(), "the slot is free"
 
 
 @pytest.mark.exhaustive
-def test_unreachable_machine_gets_one_shutdown_job_before_claim_is_removed(cluster):
+def test_claim_of_machine_without_power_is_removed_without_a_shutdown_job(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
-    cluster.set_power_script("off", "m", code=1, commands_sent=0)
     cluster.run(120)
     cluster.delete_claim(claim)
-    took = cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    assert took <= cluster.settings.job_timeout + 60
-    assert len([name for name in created_jobs(cluster) if "shutdown" in name]) == 1
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=60)
+    assert not [name for name in created_jobs(cluster) if "shutdown" in name]
     assert cluster.increase_size(), "the slot is free"
 
 
@@ -119,13 +122,14 @@ def created_jobs(cluster):
 
 
 @pytest.mark.exhaustive
-def test_hung_machine_is_power_cycled_when_requested_again(cluster):
+def test_hung_machine_is_not_power_cycled_when_requested_again_and_rejoins(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.set_behaviour("m", kubelet_hung=True)
     cluster.until("claim failed", lambda: cluster.reason(claim) == "MachineGone", within=1200, step=10)
     cluster.run_autoscaler(1, 500)
-    assert cluster.commands()[:3] == ["on", "off", "on"]
+    assert cluster.commands()[:2] == ["on", "on"]
+    assert "off" not in cluster.commands()
     cluster.set_behaviour("m", kubelet_hung=False)
     cluster.run_autoscaler(1, 300)
     assert [str(entry.phase) for entry in cluster.claims() if entry.active] == ["ready"]

@@ -45,7 +45,8 @@ def test_machine_is_protected_only_while_operator_runs_on_it(cluster):
 def start_second_installation(cluster, *machines, **pool):
     """Start an operator for the namespace "attic", with a pool that has slots for these machines."""
     cluster.create_namespace("attic")
-    cluster.client.create_json(Group, {"metadata": {"name": "pool"}, "spec": pool}, "attic")
+    spec = {"manualPowerOn": {"keepFor": "1ms"}, **pool}
+    cluster.client.create_json(Group, {"metadata": {"name": "pool"}, "spec": spec}, "attic")
     for name in machines:
         body = cluster.slot_body(name)
         body["metadata"]["namespace"] = "attic"

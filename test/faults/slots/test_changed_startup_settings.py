@@ -77,7 +77,8 @@ def test_machine_can_still_be_powered_off(cluster, cause, standalone):
         "undo": lambda: change_startup(cluster, "power"),
         "removed annotation": lambda: cluster.annotate(cluster.slot(), {names.ANNOTATION_POWER_TEST_PASSED: None}),
     }[cause]()
-    wait_for_phase(cluster, "off", within=300)
+    waits_for_idle_timeout = standalone and cause in {"undo", "removed annotation"}
+    wait_for_phase(cluster, "off", within=600 if waits_for_idle_timeout else 300)
     assert cluster.commands() == ["on", "off"]
 
 
@@ -139,8 +140,10 @@ def test_failed_boot_does_not_block_the_slot(cluster):
 @pytest.mark.exhaustive
 def test_machine_is_still_left_to_the_owner_who_powers_it_on(cluster):
     add_tested_machine(cluster, slot={"killIfCommands": ["game"]})
-    cluster.delete_claim(cluster.claim_and_wait_until_ready())
+    cluster.claim_and_wait_until_ready()
+    run_cli(cluster, "off m")
     wait_for_phase(cluster, "off")
+    run_cli(cluster, "auto m")
     change_startup(cluster)
     cluster.run(600)
     cluster.press_power_button()

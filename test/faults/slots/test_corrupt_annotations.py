@@ -13,7 +13,6 @@ from homelab_api.v2alpha1 import Group, SlotCondition
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.paused_timers import PausedTimers
-from homelab_autoscaler.slot.boot.record import PowerOffCommand
 from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_autoscaler.slot.probe_record import ProbeRecord
 from homelab_autoscaler.slot.record import operator_only_annotations, record_types
@@ -208,15 +207,14 @@ def test_long_probe_request_is_answered_once(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("record", [Boot, PowerOffCommand])
-def test_lost_record_is_reported_once_with_a_command_and_powers_nothing_off(cluster, record):
+def test_lost_record_is_reported_once_with_a_command_and_powers_nothing_off(cluster):
     cluster.add_machine(boot_seconds=3)
     cluster.delete_claim(cluster.claim_and_wait_until_ready())
     cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     cluster.claim_and_wait_until_ready()
-    cluster.annotate(cluster.slot(), {record.annotation: None})
+    cluster.annotate(cluster.slot(), {Boot.annotation: None})
     cluster.run(900)
     (event,) = (entry for entry in cluster.reported if entry.reason == "AnnotationUnreadable")
-    assert record.annotation in event.message
+    assert Boot.annotation in event.message
     assert "`homelab-autoscaler off m`" in event.message
     assert cluster.commands() == ["on", "off", "on"]

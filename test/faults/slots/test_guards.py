@@ -2,7 +2,7 @@
 
 A guard delays or forbids a startup or a shutdown (see docs/design/power-off.md). A scenario is a function
 `check_x(cluster, operation)`, where `operation` is "startup" or "shutdown". It creates a situation in which its
-guard must block that operation, and asserts that it does.
+guard must block that operation, and asserts that it does. The test adds that no earlier row of the table was the cause.
 """
 
 from contextlib import nullcontext
@@ -14,7 +14,8 @@ from unittest import mock
 import pytest
 from upstream.homelab_state import hold_lease
 from virtual.activity import ACTIVITY_CHECK
-from virtual.cluster import NAMESPACE, VirtualCluster
+from virtual.cli import run_cli
+from virtual.cluster import NAMESPACE
 from virtual.drivers import redfish_slot_spec
 from virtual.operator import FakeWatch
 from virtual.pending_pods import create_pending_pod
@@ -29,13 +30,15 @@ from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import explain as cli_explain
 from homelab_autoscaler.lifecycle.guards import table
-from homelab_autoscaler.lifecycle.guards.base import Blocked
+from homelab_autoscaler.lifecycle.guards.base import Delay
 from homelab_autoscaler.phase import Operation
-from homelab_autoscaler.power.result import ExitCode, PowerResult
+from homelab_autoscaler.power.result import ExitCode
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+from homelab_autoscaler.slot.boot.record import Boot, State
 from homelab_autoscaler.slot.device_conflicts import PowerDevices
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.power_test import passed_test_annotation
 from homelab_autoscaler.slot.requests import Off, StoredRequests
 from homelab_autoscaler.views.detail import MachineDetailReader
 from homelab_autoscaler.views.machine import find_machine
@@ -64,6 +67,17 @@ def prepare_operation(cluster, operation, **machine):
         return cluster.create_claim
     claim = cluster.claim_and_wait_until_ready()
     return lambda: cluster.delete_claim(claim)
+
+
+def prepare_checked_shutdown(cluster, **slot):
+    """Boot machine m with an activity check. Return a function that triggers its shutdown without a boot grace."""
+    prepare_operation(cluster, "shutdown", slot=slot | {"activityCheck": ACTIVITY_CHECK})
+    return partial(set_off, cluster)
+
+
+def end_boot_grace(cluster):
+    cluster.apply_group(wakeOnDemand={"idleTimeout": "1s"})
+    cluster.run(1)
 
 
 def job_writes(cluster, operation):
@@ -107,6 +121,10 @@ def timestamp_in(cluster, seconds):
     return format_time(cluster.time.now() + timedelta(seconds=seconds))
 
 
+def set_off(cluster):
+    cluster.annotate(cluster.slot(), StoredRequests(off=Off(set_at=cluster.time.now())).to_annotation())
+
+
 def freeze_pool(cluster):
     cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: timestamp_in(cluster, 3600)})
 
@@ -126,6 +144,8 @@ def check_reclaimed(cluster, operation):
     """
     body = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}, "reason": "game"}}
     trigger = prepare_operation(cluster, operation, slot=WORKSTATION)
+    if operation == "shutdown":
+        trigger = partial(set_off, cluster)  # Without an activity check, only a user powers it off.
     expect_uncached_check_to_block(
         cluster, operation, trigger, lambda: cluster.client.create_json(NodeReclaim, body, NAMESPACE)
     )
@@ -135,9 +155,7 @@ def check_reclaimed(cluster, operation):
 def check_not_woken(cluster, operation):
     """No startup Job runs for a claim that was created just before its machine was kept off."""
     trigger = prepare_operation(cluster, operation)
-    expect_uncached_check_to_block(
-        cluster, operation, trigger, lambda: cluster.annotate(cluster.slot(), StoredRequests(off=Off()).to_annotation())
-    )
+    expect_uncached_check_to_block(cluster, operation, trigger, lambda: set_off(cluster))
 
 
 def check_invalid_slot(cluster, operation):
@@ -248,16 +266,26 @@ def check_claim_not_admitted(cluster, operation):
     )
 
 
-def check_node_renamed(cluster, operation):
-    """A machine that is running under another Node name is not powered on again."""
+def boot_under_another_name(cluster):
     cluster.add_machine(hardware_ids=HARDWARE_IDS, **FAST)
     cluster.claim_and_wait_until_ready()
     cluster.rename_node("m", "node-new")
     cluster.call_in_loop(cluster.simulated_machine("m").reboot)
-    cluster.until("the old Node is not Ready", lambda: cluster.node().condition("Ready").status == "Unknown", within=90)
+    cluster.until("the old Node is not Ready", lambda: cluster.node().status_unknown, within=90, step=5)
+
+
+def check_node_renamed(cluster, operation):
+    """A machine that is running under another Node name is not powered on again."""
+    boot_under_another_name(cluster)
     cluster.create_manual_claim("newer")
     cluster.run(5)
     assert len(created_jobs(cluster, operation)) == 1, "only the Job of the first claim"
+
+
+def check_renamed_node_left_on(cluster, operation):
+    """A machine that is running under another Node name is not powered off, even by force."""
+    boot_under_another_name(cluster)
+    expect_no_job(cluster, operation, lambda: run_cli(cluster, "off m --force"))
 
 
 def check_earlier_boot(cluster, operation):
@@ -286,11 +314,17 @@ def check_still_requested(cluster, operation):
     assert created_jobs(cluster, operation) == []
 
 
-def check_adoptable(cluster, _operation):
-    """A running machine in a pool with `adoptRunningMachines` gets a claim instead of a shutdown."""
-    cluster.apply_group(adoptRunningMachines=True)
+def check_adoptable(cluster, operation):
+    """A running machine gets a claim instead of a shutdown, even if only the uncached check sees that setting."""
+    restart_with(cluster, never_used_wait=10)
     cluster.add_machine(on=True, **FAST)
+    cluster.run(5)
+    cluster.operator.paused_kinds.add(Group)
+    cluster.apply_group(adoptRunningMachines=True)
     cluster.run(10)
+    cluster.operator.paused_kinds.clear()
+    cluster.run(5)
+    assert not created_jobs(cluster, operation)
     assert [claim.spec.request.call for claim in cluster.claims()] == [Call.ADOPT]
 
 
@@ -312,15 +346,79 @@ def check_powered_on_by_owner(cluster, _operation):
     expect_running_machine_to_stay_on(cluster, slot=WORKSTATION)
 
 
-def check_kubelet_missing(cluster, operation):
-    """A workstation that runs a system without a kubelet is not shut down."""
-    cluster.add_machine(on=True, never_boots=True)
+def check_released_during_boot(cluster, operation):
+    """A machine whose claim is released during its boot is shut down only once it responds."""
+    cluster.add_machine(boot_seconds=15)
     claim = cluster.create_claim()
-    cluster.run(10)
-    cluster.apply_schedule(**WORKSTATION)
+    cluster.run(3)
     cluster.delete_claim(claim)
+    cluster.run(5)
+    assert not created_jobs(cluster, operation)
+    cluster.until("the Job is created", lambda: created_jobs(cluster, operation), within=30, step=5)
+
+
+def check_silent_workstation_in_power_cut(cluster, operation):
+    """A power cut does not shut down a workstation that does not respond."""
+    cluster.apply_group(ups=UPS_SPEC)
+    cluster.add_machine(slot=WORKSTATION, never_boots=True)
+    cluster.create_claim()
+    cluster.run(3)
+    cluster.ups.report(LOW_BATTERY)
     cluster.run(10)
     assert not created_jobs(cluster, operation)
+
+
+def check_outdated_heartbeat(cluster, operation):
+    """A machine that has just begun a reboot gets no power-off, although its Node is still Ready."""
+    trigger = prepare_operation(cluster, operation)
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.run(20)
+    trigger()
+    cluster.run(5)
+    assert cluster.node().condition("Ready").status == "True"
+    assert not unsuspended_jobs(cluster, operation)
+
+
+def check_owner_without_check(cluster, operation):
+    """A workstation without an activity check is drained and left on."""
+    prepare_operation(cluster, operation, slot=WORKSTATION)()
+    cluster.run(10)
+    assert (created_jobs(cluster, operation), cluster.node().spec.unschedulable) == ([], True)
+
+
+def check_untested_startup(cluster, operation):
+    """A machine whose startup settings have changed since its power test stays on.
+
+    While its kubelet runs, that change also requests the machine. So this machine answers only its activity check.
+    """
+    restart_with(cluster, job_timeout=10, registration_wait=10, gate_timeout=10, uncordon_retry_max=5, deadline_slack=5)
+    trigger = prepare_operation(cluster, operation, slot={"activityCheck": ACTIVITY_CHECK})
+    end_boot_grace(cluster)
+    cluster.annotate(cluster.slot(), passed_test_annotation(cluster.slot()))
+    cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": {"startupPodSpec": {"image": "typo"}}}))
+    cluster.set_behaviour("m", kubelet_hung=True)
+    trigger()
+    cluster.until("the check answers", lambda: Boot.read(cluster.slot()).state is State.NO_KUBELET, step=20)
+    cluster.run(20)
+    assert not created_jobs(cluster, operation)
+
+
+def check_boot_grace(cluster, operation):
+    """A machine with an activity check stays on for the idle timeout after its boot, although it is idle."""
+    expect_no_job(cluster, operation, prepare_operation(cluster, operation, slot={"activityCheck": ACTIVITY_CHECK}))
+    assert waiting_text(cluster, cluster.slot()).startswith("JustBooted")
+
+
+def check_keeps_restarting(cluster, operation):
+    """A machine that has booted after each of two shutdowns gets no third one."""
+    prepare_operation(cluster, operation)()
+    for _ in range(2):
+        cluster.until("off", lambda: cluster.power() == "off", within=120, step=2)
+        cluster.press_power_button()
+        cluster.run(5)
+    cluster.run(10)
+    assert len(created_jobs(cluster, operation)) == 2
+    assert waiting_text(cluster, cluster.slot()).startswith("ReturnsAfterShutdown")
 
 
 def check_undrainable_for_owner(cluster, _operation):
@@ -358,25 +456,6 @@ def check_return_grace(cluster, operation):
     cluster.annotate(cluster.slot(), {names.ANNOTATION_RETURN_UNTIL: timestamp_in(cluster, 300)})
     cluster.run(cluster.settings.never_used_wait + 10)
     assert created_jobs(cluster, operation) == []
-
-
-def check_never_booted(cluster, operation):
-    """The shutdown of a machine that never booted and is unreachable is not retried."""
-    restart_with(cluster, power_off_wait=5)
-    cluster.add_machine(slot=redfish_slot_spec("m"), never_boots=True)
-    cluster.set_power_script(
-        "off", "m", commands_sent=0, code=ExitCode.UNREACHABLE, seconds=2, result=PowerResult(message="unreachable")
-    )
-    claim = cluster.create_claim()
-    cluster.until("the startup Job ends", lambda: any(job.finished for job in cluster.jobs()))
-    cluster.delete_claim(claim)
-    cluster.until("the shutdown Job runs", lambda: unsuspended_jobs(cluster, operation), step=0.1, within=10)
-    # Keep the claim from ending, as a slow claim controller would.
-    cluster.intercept_requests(
-        lambda method, target: (503, b"{}") if method == "PATCH" and "/nodeclaims/" in target else None
-    )
-    cluster.run(20)
-    assert len(created_jobs(cluster, operation)) == 1, "only the Job that found the machine unreachable"
 
 
 def check_wrong_machine(cluster, operation):
@@ -478,6 +557,7 @@ def check_power_cut(cluster, operation):
 
 def check_recovering(cluster, operation):
     """A machine that boots when mains power returns is not powered off before its pool resumes."""
+    restart_with(cluster, never_used_wait=1)
     cluster.apply_group(ups=UPS_SPEC)
     cluster.add_machine(**FAST)
     for reading in (LOW_BATTERY, MAINS):
@@ -488,9 +568,20 @@ def check_recovering(cluster, operation):
     assert not created_jobs(cluster, operation)
 
 
-def check_in_use(cluster, operation):
+def check_in_use(cluster, _operation):
+    """A machine stays on while a user is logged in."""
+    cluster.scripts.use["m"].login = "alice is logged in"
+    prepare_checked_shutdown(cluster)()
+    cluster.run(10)
+    assert "alice is logged in" in waiting_text(cluster, cluster.slot())
+    assert not created_jobs(cluster, "shutdown")
+
+
+def check_use_begins_during_drain(cluster, operation):
     """A node that was cordoned before the use began accepts pods again."""
-    prepare_operation(cluster, operation, slot=redfish_slot_spec("m") | {"activityCheck": ACTIVITY_CHECK})()
+    trigger = prepare_operation(cluster, operation, slot=redfish_slot_spec("m") | {"activityCheck": ACTIVITY_CHECK})
+    end_boot_grace(cluster)
+    trigger()
     cluster.until("cordoned", lambda: cluster.node().spec.unschedulable)
     cluster.scripts.use["m"].login = "alice is logged in"
     cluster.run(30)
@@ -500,7 +591,9 @@ def check_in_use(cluster, operation):
 def check_activity_unchecked(cluster, operation):
     """The node is not cordoned before the check has answered."""
     cluster.set_power_script("query", "m", commands_sent=0, hangs=True)
-    prepare_operation(cluster, operation, slot={"activityCheck": ACTIVITY_CHECK})()
+    trigger = prepare_operation(cluster, operation, slot={"activityCheck": ACTIVITY_CHECK})
+    end_boot_grace(cluster)
+    trigger()
     cluster.run(30)
     assert not cluster.node().spec.unschedulable
 
@@ -509,7 +602,7 @@ def check_unreachable_after_use(cluster, operation):
     """A shutdown that waits for the end of a login is cancelled if the machine goes silent."""
     cluster.scripts.use["m"].login = "alice is logged in"
     prepare_operation(cluster, operation, slot={"activityCheck": ACTIVITY_CHECK})
-    cluster.annotate(cluster.slot(), StoredRequests(off=Off()).to_annotation())
+    set_off(cluster)
     cluster.run(30)
     cluster.set_behaviour("m", kubelet_hung=True)
     cluster.run(150)
@@ -525,7 +618,7 @@ def prepare_standalone_operation(cluster, operation, **slot):
 
 def expect_no_job(cluster, operation, trigger):
     trigger()
-    cluster.run(60)
+    cluster.run(20)
     assert not {name for name in unsuspended_jobs(cluster, operation) if name.startswith("m-")}
 
 
@@ -538,33 +631,51 @@ def check_unprobed(cluster, operation):
 
     trigger = prepare_standalone_operation(cluster, operation, activityCheck=None)
     if operation == "shutdown":
-        trigger = partial(cluster.annotate, cluster.slot(), StoredRequests(off=Off()).to_annotation())
+        trigger = partial(set_off, cluster)
     expect_uncached_check_to_block(cluster, operation, trigger, change_port)
 
 
-def check_left_on(cluster, operation):
+def check_standalone_without_check(cluster, operation):
     """A standalone machine without an activity check is not powered off."""
     expect_no_job(cluster, operation, prepare_standalone_operation(cluster, operation, activityCheck=None))
+
+
+def check_no_shutdown_method(cluster, operation):
+    """A machine that is only woken gets no shutdown Job, even by force."""
+    prepare_standalone_operation(cluster, operation, shutdownPodSpec=None)
+    expect_no_job(cluster, operation, lambda: cluster.apply_schedule(killSwitch=True))
 
 
 def check_address_of_node(cluster, operation):
     """A standalone machine is not powered off once a Node reports its address."""
     cluster.prober.addresses["m"] = "192.0.2.7"
-    trigger = prepare_standalone_operation(cluster, operation)
+    prepare_standalone_operation(cluster, operation)
     node = cluster.client.create_json(CoreNode, {"metadata": {"name": "late"}}, None)
     cluster.client.patch_status(node, {"addresses": [{"type": "InternalIP", "address": "192.0.2.7"}]})
-    expect_no_job(cluster, operation, trigger)
+    expect_no_job(cluster, operation, lambda: set_off(cluster))
 
 
 def check_mounted(cluster, operation):
     """A standalone machine is not powered off while a pod mounts its share."""
-    trigger = prepare_standalone_operation(cluster, operation)
+    prepare_standalone_operation(cluster, operation)
     cluster.add_machine("base", create_slot=False, boot_seconds=1)
     cluster.press_power_button("base")
     volumes = [{"name": "data", "nfs": {"server": "m.lan", "path": "/data"}}]
     create_pending_pod(cluster.client, "backup", nodeName="node-base", volumes=volumes)
     cluster.run(5)
-    expect_no_job(cluster, operation, trigger)
+    expect_no_job(cluster, operation, lambda: set_off(cluster))
+
+
+def check_mounted_by_shed_node(cluster, operation):
+    """In a power cut, a standalone machine is powered off only after the node that mounts its share."""
+    cluster.apply_group(ups=UPS_SPEC)
+    prepare_standalone_operation(cluster, operation)
+    cluster.add_machine("client", boot_seconds=2, stop_seconds=60)
+    cluster.claim_and_wait_until_ready("client")
+    volumes = [{"name": "data", "nfs": {"server": "m.lan", "path": "/data"}}]
+    create_pending_pod(cluster.client, "backup", nodeName="node-client", volumes=volumes)
+    cluster.run(5)
+    expect_no_job(cluster, operation, lambda: cluster.ups.report(LOW_BATTERY))
 
 
 def check_host_not_ready(cluster, operation):
@@ -578,12 +689,20 @@ def check_dependent_running(cluster, operation):
     prepare_standalone_operation(cluster, operation)
     cluster.add_machine("guest", slot={"dependsOn": ["m"]}, **FAST)
     cluster.claim_and_wait_until_ready("guest")
-    expect_no_job(
-        cluster, operation, lambda: cluster.annotate(cluster.slot(), StoredRequests(off=Off()).to_annotation())
-    )
+    expect_no_job(cluster, operation, lambda: set_off(cluster))
 
 
 def check_guest_running(cluster, operation):
+    """A machine whose check reports a guest is not powered off, even by force."""
+    cluster.scripts.use["m"].output = "guest: guest 100 is running"
+    prepare_standalone_operation(cluster, operation)
+    cluster.apply_schedule(killSwitch=True)
+    cluster.run(20)
+    assert cluster.power() == "up"
+    assert "guest 100 is running" in waiting_text(cluster, cluster.slot())
+
+
+def check_guest_before_failed_check(cluster, operation):
     """No second Job follows one that a guest has stopped, even if the check fails from then on."""
     prepare_standalone_operation(cluster, operation)
     cluster.scripts.use["m"].output = "guest: guest 100 is running"
@@ -595,6 +714,16 @@ def check_guest_running(cluster, operation):
 
 
 def check_guests_unknown(cluster, operation):
+    """A host whose activity check fails is not powered off, even by force."""
+    cluster.scripts.use["m"].is_connected = False
+    prepare_standalone_operation(cluster, operation)
+    cluster.add_machine("guest", slot={"dependsOn": ["m"]})
+    cluster.apply_schedule(killSwitch=True)
+    cluster.run(30)
+    assert cluster.power() == "up"
+
+
+def check_host_without_check(cluster, operation):
     """A host without an activity check is not powered off, even by force."""
     prepare_standalone_operation(cluster, operation, activityCheck=None)
     cluster.add_machine("guest", slot={"dependsOn": ["m"]})
@@ -604,74 +733,102 @@ def check_guests_unknown(cluster, operation):
 BOTH, STARTUP, SHUTDOWN = tuple(OPERATIONS), ("startup",), ("shutdown",)
 SCENARIOS = {
     "reclaimed": {check_reclaimed: BOTH},
-    "invalid_slot": {check_invalid_slot: BOTH, check_previous_controller: BOTH},
+    "invalid_slot": {check_invalid_slot: BOTH},
+    "other_controller": {check_previous_controller: BOTH},
     "unobserved": {check_unprobed: BOTH, check_ups_unread: BOTH, check_pods_unread: SHUTDOWN},
     "no_longer_requested": {check_no_longer_requested: BOTH},
-    "wanted": {check_still_requested: SHUTDOWN, check_adoptable: SHUTDOWN},
+    "still_requested": {check_still_requested: SHUTDOWN, check_kept_on: SHUTDOWN},
+    "adopting": {check_adoptable: SHUTDOWN},
     "frozen": {check_frozen: BOTH},
-    "already_running": {check_already_running: STARTUP, check_earlier_boot: STARTUP},
+    "already_running": {check_already_running: STARTUP},
+    "earlier_startup": {check_earlier_boot: STARTUP},
     "not_woken": {check_not_woken: STARTUP, check_power_cut: STARTUP},
     "claim_not_admitted": {check_claim_not_admitted: STARTUP},
-    "machine_in_doubt": {check_node_renamed: STARTUP, check_shared_device: STARTUP},
+    "renamed_node": {check_node_renamed: STARTUP, check_renamed_node_left_on: SHUTDOWN},
+    "wrong_machine": {check_wrong_machine: SHUTDOWN},
+    "shared_device": {check_shared_device: BOTH},
+    "protected_node": {check_protected_node: SHUTDOWN, check_undrainable_for_owner: SHUTDOWN},
+    "address_of_node": {check_address_of_node: SHUTDOWN},
     "host_not_ready": {check_host_not_ready: STARTUP},
-    "protected_or_in_doubt": dict.fromkeys(
-        (
-            check_wrong_machine,
-            check_shared_device,
-            check_protected_node,
-            check_address_of_node,
-            check_undrainable_for_owner,
-        ),
-        SHUTDOWN,
-    ),
-    "unreachable": dict.fromkeys((check_kubelet_missing, check_unreachable_after_use, check_never_booted), SHUTDOWN),
-    "left_on": {check_left_on: SHUTDOWN},
-    "waiting_time": dict.fromkeys((check_kept_on, check_never_used, check_return_grace), SHUTDOWN),
-    "owners_boot": {check_powered_on_by_owner: SHUTDOWN},
+    "no_shutdown_method": {check_no_shutdown_method: SHUTDOWN},
+    "silent": {check_released_during_boot: SHUTDOWN, check_unreachable_after_use: SHUTDOWN},
+    "silent_despite_force": {check_silent_workstation_in_power_cut: SHUTDOWN},
+    "untested_startup": {check_untested_startup: SHUTDOWN},
+    "standalone_without_check": {check_standalone_without_check: SHUTDOWN},
+    "never_used": {check_never_used: SHUTDOWN},
+    "powered_on_by_owner": {check_powered_on_by_owner: SHUTDOWN},
     "recovering": {check_recovering: SHUTDOWN},
+    "return_grace": {check_return_grace: SHUTDOWN},
     "dependent_running": {check_dependent_running: SHUTDOWN},
-    "guest_running": {check_guest_running: SHUTDOWN},
+    "host_without_check": {check_host_without_check: SHUTDOWN},
+    "owner_without_check": {check_owner_without_check: SHUTDOWN},
+    "guest_running": {check_guest_running: SHUTDOWN, check_guest_before_failed_check: SHUTDOWN},
     "guests_unknown": {check_guests_unknown: SHUTDOWN},
-    "in_use": {check_in_use: SHUTDOWN},
+    "in_use": {check_in_use: SHUTDOWN, check_use_begins_during_drain: SHUTDOWN},
+    "boot_grace": {check_boot_grace: SHUTDOWN},
     "mounted": {check_mounted: SHUTDOWN},
-    "too_many_failures": dict.fromkeys((check_mass_failure, check_flapping, check_attempts_exhausted), SHUTDOWN),
+    "mounted_by_shed_node": {check_mounted_by_shed_node: SHUTDOWN},
+    "mass_failure": {check_mass_failure: SHUTDOWN},
+    "keeps_restarting": {check_keeps_restarting: SHUTDOWN},
+    "flapping": {check_flapping: SHUTDOWN},
+    "attempts_exhausted": {check_attempts_exhausted: SHUTDOWN},
     "retry_backoff": {check_retry_backoff: SHUTDOWN},
     "locked": {check_locked: BOTH},
     "startup_throttled": {check_startup_throttled: STARTUP},
     "device_cooling_down": {check_device_cooling_down: BOTH},
     "unchecked": {check_activity_unchecked: SHUTDOWN},
+    "outdated_heartbeat": {check_outdated_heartbeat: SHUTDOWN},
 }
 """The scenarios of each guard, with the operations that each one blocks."""
 
-OPERATIONS_AND_SCENARIOS = [
-    pytest.param(operation, scenario, id=f"{operation}-{scenario.__name__}")
-    for scenarios in SCENARIOS.values()
-    for scenario, operations in scenarios.items()
-    for operation in operations
-]
+
+def find_guard(name, operation):
+    return next(row for row in table.GUARDS if row.check.__name__ == name and OPERATIONS[operation] in row.operations)
 
 
-def run_scenario(scenario, operation):
-    with VirtualCluster() as cluster:
-        cluster.start()
-        scenario(cluster, operation)
+def scenario_cases():
+    """Yield one case for each scenario and operation. The merge check runs the first case of each row of the table."""
+    covered = set()
+    for name, scenarios in SCENARIOS.items():
+        for scenario, operations in scenarios.items():
+            for operation in reversed(operations):
+                guard = find_guard(name, operation)
+                suite = pytest.mark.exhaustive if guard in covered else pytest.mark.slow
+                covered.add(guard)
+                yield pytest.param(guard, operation, scenario, id=f"{operation}-{scenario.__name__}", marks=suite)
+
+
+def record_decisions(monkeypatch, guard):
+    """Return a set that collects the operations which `guard` blocks while all earlier guards pass."""
+    operations, position = set(), table.GUARDS.index(guard)
+    earlier, later = table.GUARDS[:position], table.GUARDS[position + 1 :]
+
+    def check(inputs):
+        delay = guard.check(inputs)
+        if delay and not any(table.all_blockers(inputs, earlier.__contains__)):
+            operations.add(inputs.operation)
+        return delay
+
+    monkeypatch.setattr(table, "GUARDS", (*earlier, replace(guard, check=check), *later))
+    return operations
 
 
 def test_every_guard_has_scenario():
     tested = {(name, OPERATIONS[op]) for name, cases in SCENARIOS.items() for ops in cases.values() for op in ops}
-    assert tested == {(guard.check.__name__, op) for guard in table.GUARDS if guard.check for op in guard.operations}
+    assert tested == {(guard.check.__name__, op) for guard in table.GUARDS for op in guard.operations}
 
 
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(("operation", "scenario"), OPERATIONS_AND_SCENARIOS)
-def test_scenario_passes_with_all_guards(operation, scenario):
-    run_scenario(scenario, operation)
+@pytest.mark.parametrize(("guard", "operation", "scenario"), list(scenario_cases()))
+def test_guard_blocks_operation_in_its_scenario(cluster, monkeypatch, guard, operation, scenario):
+    blocked = record_decisions(monkeypatch, guard)
+    scenario(cluster, operation)
+    assert OPERATIONS[operation] in blocked, "the guard was never the first one to block"
 
 
 def on_battery(inputs):
     """An example of a new guard."""
     is_on_battery = "example.org/on-battery" in inputs.snapshot.slot.metadata.annotations
-    return Blocked("OnBattery", "the UPS is on battery") if is_on_battery else None
+    return Delay("OnBattery", "the UPS is on battery") if is_on_battery else None
 
 
 def set_on_battery(cluster, value="true"):

@@ -11,9 +11,8 @@ from homelab_api.v2alpha1 import Group, Node, NodeReclaim
 from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.boot import Boot
-from homelab_autoscaler.slot.boot.record import PowerOffCommand
+from homelab_autoscaler.slot.freeze import Freeze
 from kube_sandbox.cluster.timings import Timings
 from kube_sandbox.kubelet.node_agent import KubeletTimings
 
@@ -60,7 +59,7 @@ def test_machine_that_gains_owner_stays_on_when_its_claim_expires(pool):
     power_on(pool)
     pool.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": {"killIfCommands": ["steam"]}}))
     pool.run(70)
-    assert pool.get(NodeReclaim, "m") is not None
+    assert (pool.condition(pool.slot(), "Waiting").reason, pool.node().spec.unschedulable) == ("LeftOn", True)
     assert job_commands(pool) == []
 
 
@@ -87,7 +86,7 @@ def test_kill_switch_powers_off_manually_started_machine(pool, kill_switch_first
     pool.add_machine(boot_seconds=3)
     pool.apply_schedule(killSwitch=kill_switch_first, schedule={"windows": [{"from": "20:00", "to": "21:00"}]})
     power_on(pool)
-    assert pool.claims() == []  # The window is closed.
+    assert len(requesting_claims(pool)) == (0 if kill_switch_first else 1)  # A closed window does not overrule it.
     assert kill_switch_first or (pool.power(), job_commands(pool)) == ("up", [])
     pool.apply_schedule(killSwitch=True)
     wait_until_off(pool, within=90)
@@ -125,18 +124,19 @@ def test_waiting_claim_never_powers_machine_on(pool):
 @pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.parametrize("boot_seconds", [3, 300])
-def test_machine_that_returns_after_two_shutdowns_stays_on_until_it_is_forced_off(pool, boot_seconds):
+def test_machine_that_returns_after_two_shutdowns_stays_on_until_it_is_set_to_off(pool, boot_seconds):
     pool.apply_group(manualPowerOn={"keepFor": "1m"})
     pool.add_machine(boot_seconds=boot_seconds)
     pool.delete_claim(pool.claim_and_wait_until_ready())
     for _ in range(2):
         wait_until_off(pool)
-        assert not pool.condition(pool.slot(), "PowersOnByItself")
         power_on(pool)
     pool.run(900)
     assert job_commands(pool) == ["on", "off", "off"]
-    assert "off m --force" in pool.condition(pool.slot(), "PowersOnByItself").message
-    modes.set_off(Actor(pool.client, pool.clock), pool.slot(), None, force=True)
+    waiting = pool.condition(pool.slot(), "Waiting")
+    assert (waiting.reason, "`homelab-autoscaler off m`" in waiting.message) == ("ReturnsAfterShutdown", True)
+    assert not pool.condition(pool.slot(), "PowersOnByItself"), "only the third restart is a problem"
+    modes.set_off(Actor(pool.client, pool.clock), pool.slot(), None)
     wait_until_off(pool, within=60)
 
 
@@ -146,8 +146,8 @@ def test_failed_boot_causes_no_power_cycle_if_a_person_had_powered_the_machine_o
     claim = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", step=30)
     assert "already on" in cluster.refetch(claim).status.message
-    cluster.run(300)
-    assert (job_commands(cluster), cluster.condition(cluster.slot(), "NeedsHuman").reason) == ([], "LeftRunning")
+    cluster.run(360)
+    assert (job_commands(cluster), cluster.condition(cluster.slot(), "PowerUnknown").reason) == ([], "NotResponding")
     modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
     wait_until_off(cluster, within=60)
 
@@ -207,7 +207,8 @@ def test_graceful_shutdown_is_no_wake_although_the_script_looks_like_a_suspend(c
 def test_node_that_turns_not_ready_just_before_its_suspend_is_no_wake(cluster):
     slot = redfish_slot_spec("m", sleep="keepNode") | {"killIfCommands": ["game"]}
     cluster.add_machine(slot=slot, suspends=True, stop_seconds=25)
-    cluster.delete_claim(cluster.claim_and_wait_until_ready(), "DeletedByHand")
+    cluster.claim_and_wait_until_ready()
+    modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None)
     agent = cluster.simulated_machine("m").kubelet.agent
     cluster.until("the command", lambda: "off" in job_commands(cluster), step=0.1)
     cluster.call_in_loop(lambda: agent.set_ready(ready=False, message="container runtime is down"))
@@ -221,31 +222,32 @@ def test_power_button_during_mode_off_keeps_the_machine_on_until_off_is_set_agai
     modes.set_off(user, pool.slot(), None)
     power_on(pool)
     pool.run(200)
-    assert (pool.power(), pool.claims()) == ("up", [])
+    assert (pool.power(), [claim.spec.request.call for claim in pool.claims()]) == ("up", ["ManualPowerOn"])
     modes.set_off(user, pool.slot(), None)
     wait_until_off(pool, within=30)
 
 
 @pytest.mark.slow
-def test_reboot_and_network_outage_neither_end_nor_extend_the_time_after_a_manual_boot(pool):
+def test_reboot_restarts_the_time_after_a_manual_boot_but_a_network_outage_does_not_change_it(pool):
     pool.add_machine(boot_seconds=3)
     power_on(pool)
-    pool.call_in_loop(pool.simulated_machine("m").reboot)
+    pool.call_in_loop(pool.simulated_machine("m").reboot)  # The new boot is seen at 09:00:30.
     pool.run(60)
     pool.set_behaviour("m", kubelet_hung=True)
     pool.run(180)
     pool.set_behaviour("m", kubelet_hung=False)
     pool.advance_to("09:08")
+    pool.run(25)
     assert job_commands(pool) == []
     wait_until_off(pool, within=30)
 
 
 @pytest.mark.slow
-def test_lost_command_record_opens_no_node_that_is_about_to_power_off(cluster):
+def test_lost_boot_record_opens_no_node_that_is_about_to_power_off(cluster):
     cluster.add_machine(boot_seconds=3, stop_seconds=200, announce_shutdown=False)
     cluster.delete_claim(cluster.claim_and_wait_until_ready())
     cluster.until("the command", lambda: Boot.read(cluster.slot()).command.succeeded)
-    cluster.annotate(cluster.slot(), {PowerOffCommand.annotation: None})
+    cluster.annotate(cluster.slot(), {Boot.annotation: None})
     modes.set_on(Actor(cluster.client, cluster.clock), cluster.slot(), None)
     while cluster.power() == "stopping":
         assert cluster.node().spec.unschedulable

@@ -17,6 +17,7 @@ from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.provider.errors import CallError
 from homelab_autoscaler.provider.state.pool import NodeRef
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.boot.record import Boot, Origin
 from homelab_autoscaler.slot.freeze import Freeze
 
 pytestmark = pytest.mark.faults
@@ -256,4 +257,6 @@ def test_reboot_in_an_open_window_during_freeze_is_no_manual_power_on(cluster):
     cluster.advance_to("09:04")
     cluster.press_power_button()
     cluster.advance_to("09:22")
-    assert job_commands(cluster) == ["on", "off"]
+    assert Boot.read(cluster.slot()).origin is Origin.OPERATOR
+    assert (job_commands(cluster), cluster.get(NodeReclaim, "m")) == (["on"], None)
+    assert cluster.condition(cluster.slot(), "Waiting").reason == "LeftOn", "it has an owner and no activity check"

@@ -13,7 +13,6 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node, SlotPhase
 from homelab_autoscaler.runtime import MergePatch, Result
 from homelab_autoscaler.slot.boot import Boot
-from homelab_autoscaler.slot.boot.record import PowerOffCommand
 from homelab_autoscaler.slot.remembered_node import RememberedNode
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 from kube_sandbox.apiserver import Fault
@@ -339,13 +338,7 @@ def test_operator_modifies_only_expected_fields_and_leaves_no_state_on_slot(clus
     cluster.until("off", lambda: is_off_and_idle(cluster))
     cluster.scripts.scripts.clear()
     claim = cluster.claim_and_wait_until_ready(ttl_seconds_after_finished=120)
-    assert set(cluster.slot().metadata.annotations) == before | {
-        names.ANNOTATION_SHUTDOWN_SEQUENCE,
-        ShutdownProgress.annotation,
-        Boot.annotation,
-        PowerOffCommand.annotation,
-        RememberedNode.annotation,
-    }
+    assert set(cluster.slot().metadata.annotations) == before | {Boot.annotation, RememberedNode.annotation}
     cluster.delete_claim(claim)
     cluster.until("off", lambda: is_off_and_idle(cluster))
     cluster.call_in_loop(cluster.simulated_machine("m").press_button)
@@ -374,7 +367,6 @@ def test_operator_modifies_only_expected_fields_and_leaves_no_state_on_slot(clus
         names.ANNOTATION_SHUTDOWN_SEQUENCE,
         ShutdownProgress.annotation,
         Boot.annotation,
-        PowerOffCommand.annotation,
         RememberedNode.annotation,
     }, "only the history remains"
 

@@ -16,8 +16,8 @@ from homelab_autoscaler.formats.stored import StoredMachine, annotations_of
 from homelab_autoscaler.formats.version import FORMAT, is_current
 from homelab_autoscaler.runtime import ForbiddenError
 from homelab_autoscaler.slot.boot import Boot
+from homelab_autoscaler.slot.boot.record import Origin
 from homelab_autoscaler.slot.device_conflicts import find_former_conflict
-from homelab_autoscaler.slot.boot.record import PowerOffCommand
 from homelab_autoscaler.slot.power_test import has_passed_test
 from homelab_autoscaler.slot.record import record_types
 from homelab_autoscaler.slot.remembered_node import RememberedNode, StorageReason
@@ -119,9 +119,10 @@ def test_requests_and_facts_keep_their_meaning(recording):
 
 def test_boots_and_shutdowns_continue_where_they_were(recording):
     booting, kept = (Boot.read(recording.slot(name)) for name in ("booting", "keep-for"))
-    assert booting.claim_uid
-    assert booting.startup_until > recording.now
-    assert (kept.manual, kept.id) == (True, recording.old["keep-for"].node["status"]["nodeInfo"]["bootID"])
+    assert booting.startup.claim_uid
+    assert booting.startup.until > recording.now
+    assert (kept.origin, kept.id) == (Origin.OUTSIDE, recording.old["keep-for"].node["status"]["nodeInfo"]["bootID"])
+    assert kept.kept_since <= recording.now
     assert ShutdownProgress.read(recording.slot("draining")).drain_started_at < recording.now
     assert not Boot.read(recording.slot("draining")).command.may_take_effect
     assert Boot.read(recording.slot("shutdown-sent")).command.succeeded

@@ -87,7 +87,7 @@ def usable_node_makes_claim_ready(cluster):
 
 
 def startup_job_ends_after_claim_was_deleted(cluster):
-    cluster.add_machine()
+    cluster.add_machine(boot_seconds=12)
     cluster.set_power_script("on", "m", seconds=5)
     claim = cluster.create_claim()
     cluster.run(2)
@@ -98,7 +98,8 @@ def startup_job_ends_after_claim_was_deleted(cluster):
     cluster.start()
     cluster.run(3)
     assert None in annotation_history(cluster, Node, "m", names.ANNOTATION_LOCK)
-    assert cluster.commands() == ["on", "off"]
+    assert cluster.commands() == ["on"], "the machine does not respond yet"
+    cluster.until("the shutdown", lambda: cluster.commands() == ["on", "off"], within=15, step=3)
 
 
 def startup_job_fails(cluster):

@@ -18,7 +18,7 @@ from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 NEWER = {names.ANNOTATION_FORMAT: str(FORMAT + 1)}
 UNREADABLE = [
     pytest.param(NEWER, id="newer format"),
-    pytest.param({Boot.annotation: '{"manual": "maybe"}'}, id="invalid field"),
+    pytest.param({Boot.annotation: '{"hasGrace": "maybe"}'}, id="invalid field"),
     pytest.param({names.ANNOTATION_FORMAT: None, f"{names.GROUP}/keep-off": "false"}, id="damaged in format 1"),
     *(
         pytest.param({key: "{"}, id=key.partition("/")[2], marks=pytest.mark.exhaustive)
