@@ -642,6 +642,7 @@ def set_off(history, **fields):
     valid={
         "after keepFor": shut_down(manual_boot(manualPowerOn={"keepFor": "2m"}).wait(120)),
         "check after the idle timeout": shut_down(manual_boot(with_check(HistoryBuilder())).wait(600)),
+        "rebooted": shut_down(manual_boot().power("booting").power("up")),
         "later off": shut_down(set_off(manual_boot())),
         "no check after the operator's boot": shut_down(release(new_boot_id(boot(HistoryBuilder())))),
     },

@@ -49,7 +49,7 @@ _IGNORED_PATHS = tuple(
         r"job .*status\.(?!succeeded|failed).*",
         r"job .*metadata\.(labels|annotations).*",
         # These records contain times, boot IDs and the errors of earlier Jobs.
-        r"slot .*(shutdown-progress|power-off-command|/boot)",
+        r"slot .*(shutdown-progress|/boot)",
     )
 )
 _ESSENTIAL = re.compile(

@@ -136,8 +136,10 @@ class KeptOnAfterBoot(UnsuspendMonitor):
         if isinstance(entry, PowerCommand) and (entry.command, entry.result) == ("on", "accepted"):
             self._starts[entry.machine] = _Start(entry.at, not _may_be_operators(entry, state))
             self._kept_until[entry.machine] = None
-        elif isinstance(entry, PowerChange) and entry.power == "off":
-            self._kept_until.pop(entry.machine, None)
+        elif isinstance(entry, PowerChange):
+            is_reboot = entry.power == "booting" and self._kept_until.get(entry.machine)
+            if is_reboot or entry.power == "off":
+                self._kept_until.pop(entry.machine, None)
         elif isinstance(entry, ObjectChange) and entry.kind == "node" and is_new_boot_id(entry):
             for slot, until in self._kept_until.items():
                 if until is None and node_of(slot, state) == entry.after:

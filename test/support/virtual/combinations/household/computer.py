@@ -119,6 +119,7 @@ class Computer:
 
         drivers: When each running driver started, by its action, such as "off".
         has_power_off: It has accepted a driver's power-off in this boot.
+        has_faked_shutdown: A shutdown Job has succeeded in this boot, although the machine ignored its command.
         was_shut_down: It is off because of a driver's power-off.
         is_watched: A shutdown Job has sent its command, and waits until the machine is off.
         started_by_driver: A driver has powered it on, and it has had power since.
@@ -192,6 +193,7 @@ class Computer:
     # What has arrived over the network
     drivers: dict[str, float] = field(default_factory=dict)
     has_power_off: bool = False
+    has_faked_shutdown: bool = False
     was_shut_down: bool = False
     is_watched: bool = False
     started_by_driver: bool = False
@@ -309,6 +311,8 @@ class Computer:
     @property
     def is_visible(self) -> bool:
         """Whether its kubelet or its probe works while it is up."""
+        if self.has_faked_shutdown and self.node is None and not self.is_standalone:
+            return False  # It went silent after its shutdown, so its Node was deleted. A kubelet registers only once.
         return self.plugged_in and not self.has_dead_kubelet and self.probe_fault in {None, ProbeFault.NOT_READY}
 
     @property
@@ -503,6 +507,7 @@ class Computer:
         self._is_resuming = self.machine.is_suspended
         if not self._is_resuming:  # A resumed machine may still act on an earlier command.
             self.unproven_at = None
+            self.has_faked_shutdown = False
         self._forget_power_off()
 
     def _on_up(self) -> None:

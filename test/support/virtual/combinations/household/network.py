@@ -98,6 +98,7 @@ class Network(threading.local):
         computer.is_watched = False
         computer.extend_force()
         has_succeeded = not has_failed and not computer.machine.is_on
+        computer.has_faked_shutdown |= not has_failed and computer.is_up and not computer.has_power_off
         if has_succeeded:
             computer.end_force()
         else:
