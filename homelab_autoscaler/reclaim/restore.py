@@ -48,12 +48,14 @@ def end_reclaim(client: Client, reclaim: NodeReclaim) -> None:
 def _return_annotations(snapshot: SlotSnapshot, since: datetime, grace: timedelta) -> dict[str, str]:
     """Return the annotations that the slot still needs for a return that started at `since`.
 
-    There is no grace period if the machine is confirmed off, or if the operator ends a PowerButton reclaim.
+    There is no grace period if the machine is confirmed off, or if the operator ends a PowerButton reclaim. Nor does
+    an automatic return start one during *off*, if its end would let that mode power off the owner's machine.
     """
     until, reclaim = format_time(since + grace), snapshot.reclaim
     already_set = snapshot.slot.metadata.annotations.get(names.ANNOTATION_RETURN_UNTIL) == until
     is_automatic = reclaim is not None and names.ANNOTATION_ENDED_BY_OPERATOR in reclaim.metadata.annotations
-    stays_with_owner = reclaim is not None and is_automatic and reclaim.spec.source is ReclaimSource.POWER_BUTTON
+    is_from_button = reclaim is not None and reclaim.spec.source is ReclaimSource.POWER_BUTTON
+    stays_with_owner = is_automatic and (is_from_button or (snapshot.keep_off and snapshot.is_left_to_owner))
     if already_set or stays_with_owner or snapshot.decision_input().off_confirmed:
         return {}
     return {names.ANNOTATION_RETURN_UNTIL: until}

@@ -56,7 +56,8 @@ class PodRequests:
         was_woken = claim is not None and claim.active and source_of(claim) in {WAKE_ON_DEMAND, ROLLOUT}
         if group is None or not (group.spec.wake_on_demand or was_woken) or not _may_keep_on(inputs):
             return
-        if claim and claim.active and snapshot.is_usable and (request := find_min_size_request(inputs)):
+        is_in_pool = (claim and claim.active) or snapshot.unclaimed_since_resume
+        if is_in_pool and snapshot.is_usable and (request := find_min_size_request(inputs)):
             yield replace(request, is_polled=True)
         elif requester := (snapshot.node and self._find_requester(inputs)) or self._find_waiting_pod(inputs):
             yield MachineRequest(WAKE_ON_DEMAND, requester, wakes=_may_wake(snapshot), is_polled=True)

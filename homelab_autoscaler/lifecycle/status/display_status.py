@@ -17,6 +17,8 @@ from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.table import first_blocker
 from homelab_autoscaler.lifecycle.jobs.command import state_reporting_step
 from homelab_autoscaler.lifecycle.rules.conditions import unanswered_wake
+from homelab_autoscaler.lifecycle.rules.pause import unusable_node_wait
+from homelab_autoscaler.lifecycle.rules.silence import boot_window
 from homelab_autoscaler.lifecycle.status import silence
 from homelab_autoscaler.phase import (
     ClaimKind,
@@ -106,7 +108,7 @@ def _describe_by_claim(snapshot: SlotSnapshot, conditions: Sequence[Condition], 
     if inputs.claim_kind is ClaimKind.READY:
         return _describe_ready(snapshot, conditions)
     if inputs.claim_kind in {ClaimKind.PENDING, ClaimKind.BOOTING}:
-        return _describe_startup(snapshot, conditions)
+        return _describe_startup(snapshot, conditions, settings)
     if matching_rule(inputs).operation is Operation.SHUTDOWN_NODE:
         return _describe_shutdown(snapshot, conditions, settings)
     return Display(DisplayStatus.ON, _why_unusable(snapshot, conditions))  # Its node is not Ready.
@@ -187,13 +189,13 @@ def _describe_ready(snapshot: SlotSnapshot, conditions: Sequence[Condition]) -> 
     return Display(DisplayStatus.PROBLEM if problem else DisplayStatus.ON, problem)
 
 
-def _describe_startup(snapshot: SlotSnapshot, conditions: Sequence[Condition]) -> Display:
+def _describe_startup(snapshot: SlotSnapshot, conditions: Sequence[Condition], settings: Settings) -> Display:
     inputs, claim, node = snapshot.decision_input(), snapshot.owning_claim, snapshot.node
     is_pending = inputs.claim_kind is ClaimKind.PENDING
     if is_pending and inputs.shutdown_in_flight:
         return Display(DisplayStatus.STOPPING, "shutting down, and starts again afterwards")
-    if _has_stayed_unusable(snapshot):
-        return Display(DisplayStatus.PROBLEM, "its boot has failed")  # The condition Waiting names the fix.
+    if _has_stayed_unusable(snapshot, settings):
+        return Display(DisplayStatus.PROBLEM, "it does not become usable")  # The condition Waiting names the fix.
     if snapshot.power is PowerState.ON:
         # The readiness gate is about to remove a cordon that the last shutdown left behind.
         if node is not None and has_foreign_cordon(node):
@@ -206,13 +208,16 @@ def _describe_startup(snapshot: SlotSnapshot, conditions: Sequence[Condition]) -
     return Display(status, unanswered_wake(snapshot.slot, claim))
 
 
-def _has_stayed_unusable(snapshot: SlotSnapshot) -> bool:
-    """Return whether the machine responds, but a claim has failed during this boot and it is still not usable."""
-    last, since = snapshot.slot.status.last_claim, snapshot.boot.since
-    has_failed = (
-        last is not None and last.last_failure_at is not None and since is not None and last.last_failure_at >= since
-    )
-    return has_failed and snapshot.is_running and not snapshot.is_usable
+def _has_stayed_unusable(snapshot: SlotSnapshot, settings: Settings) -> bool:
+    """Return whether the machine responds, but is still not usable after a failed claim or a whole boot window."""
+    if not snapshot.is_running or snapshot.is_usable:
+        return False
+    last, since, claim = snapshot.slot.status.last_claim, snapshot.boot.since, snapshot.owning_claim
+    if last and last.last_failure_at and since and last.last_failure_at >= since:
+        return True
+    is_cordoned = snapshot.node is not None and has_foreign_cordon(snapshot.node)
+    waits_since = claim.metadata.creation_timestamp if claim and unusable_node_wait(snapshot) else None
+    return not is_cordoned and waits_since is not None and snapshot.now >= waits_since + boot_window(snapshot, settings)
 
 
 def _describe_shutdown(snapshot: SlotSnapshot, conditions: Sequence[Condition], settings: Settings) -> Display:
