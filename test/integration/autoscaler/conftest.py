@@ -177,6 +177,7 @@ class AutoscalerEnv:
 
     def _record_last_claim(self, claim, phase):
         last = {"name": claim.name, "uid": claim.uid, "phase": phase, "finishedAt": format_time(self.clock.now())}
+        last["lastFailureAt"] = last["finishedAt"] if phase == "failed" else None
         slot = self.store.get(Node, claim.slot_name, "pool")
         self.store.change(slot, {"status": {"lastClaim": last}})
 

@@ -7,7 +7,7 @@ import pytest
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Node, NodeReclaim
+from homelab_api.v2alpha1 import NodeReclaim
 from homelab_simulation.autoscaler.options import Generation
 
 NEW = [Generation.V1_35, Generation.V1_36]
@@ -20,21 +20,6 @@ def running(env):
     env.pod("3")
     env.until(env.running)
     return env
-
-
-@pytest.fixture
-def failure_times(env, monkeypatch):
-    """Record the time of a failed startup on its slot, as the operator does. The provider then skips that slot."""
-    work = env.work
-
-    def work_and_record():
-        work()
-        for slot in env.store.all(Node):
-            last = slot.status.last_claim
-            if last and last.phase == "failed" and last.last_failure_at != last.finished_at:
-                env.store.change(slot, {"status": {"lastClaim": {"lastFailureAt": format_time(last.finished_at)}}})
-
-    monkeypatch.setattr(env, "work", work_and_record)
 
 
 @pytest.mark.exhaustive
@@ -99,7 +84,6 @@ def test_late_provider_id_replaces_placeholder(env):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.usefixtures("failure_times")
 def test_failed_startup_falls_back_to_another_group_quickly(env, every_generation):
     env.restart_autoscaler(generation=every_generation)
     env.group("a", slots=1, template={"capacity": {"cpu": "3", "memory": "2Gi"}})
@@ -130,7 +114,6 @@ def test_one_failed_startup_shrinks_request_and_backs_off_group(env, every_gener
     assert env.autoscaler.state.scale_up_requests["a"].increase == 2
 
 
-@pytest.mark.usefixtures("failure_times")
 def test_failed_startup_is_cleaned_up_once(env):
     env.group(slots=1)
     env.broken.add("lab-0")

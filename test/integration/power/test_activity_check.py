@@ -229,21 +229,14 @@ def test_reason_is_one_short_line_without_markup_or_secrets(runner, sensor):
 
 
 @pytest.mark.parametrize(
-    ("state", "allows_unreachable", "answer"),
-    [
-        ("off", False, None),
-        ("on", True, Activity.IN_USE),
-        ("unavailable", True, Activity.UNKNOWN),
-        (None, False, Activity.UNREACHABLE),
-        (None, True, None),
-    ],
+    ("state", "answer"),
+    [("off", None), ("on", Activity.IN_USE), ("unavailable", Activity.UNKNOWN), (None, Activity.UNREACHABLE)],
 )
-def test_shutdown_needs_an_idle_answer(runner, sensor, bmc, state, allows_unreachable, answer):
+def test_shutdown_needs_an_idle_answer(runner, sensor, bmc, state, answer):
     sensor.state = lambda: state
     if state is None:
         sensor.stop()
-    check = replace(sensor.check(), allows_unreachable=allows_unreachable)
-    assert shut_down(runner, sensor, bmc, check=check) == (ExitCode.INHIBITED if answer else ExitCode.DONE, answer)
+    assert shut_down(runner, sensor, bmc) == (ExitCode.INHIBITED if answer else ExitCode.DONE, answer)
     assert bmc.commands() == ([] if answer else ["off"])
 
 
