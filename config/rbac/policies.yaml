@@ -1205,7 +1205,9 @@ spec:
       the ClusterRole homelab-autoscaler-admin
     reason: Forbidden
   - expression: 'variables.isAuthor || variables.new.findAll(''"off"\\s*:\\s*\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\}|"paused"\\s*:\\s*true'')
-      == variables.old.findAll(''"off"\\s*:\\s*\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\}|"paused"\\s*:\\s*true'') || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object
+      == variables.old.findAll(''"off"\\s*:\\s*\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\}|"paused"\\s*:\\s*true'') && variables.new.matches(''^\\{("adopted":true,?)?("auto":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("claim":"([^"\\\\]|\\\\.)*",?)?("claimExpiresAt":"([^"\\\\]|\\\\.)*",?)?("off":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("on":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?"paused":true'')
+      == variables.old.matches(''^\\{("adopted":true,?)?("auto":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("claim":"([^"\\\\]|\\\\.)*",?)?("claimExpiresAt":"([^"\\\\]|\\\\.)*",?)?("off":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("on":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?"paused":true'')
+      || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object
       != null ? object : oldObject).metadata.name).check(''keep-off'').allowed()'
     message: you are not allowed to set or replace the mode off. Grant the RBAC verb "keep-off" on "nodes", for
       example with the ClusterRole homelab-autoscaler-admin

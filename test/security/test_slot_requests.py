@@ -97,6 +97,7 @@ def test_claimer_cannot_forge_force_or_change_mode_off(write, claimer):
         (OFF, '{"later":{"off":{"by":"alice"}}}', FORMAT),
         ('{"later":1}', '{"later":2}', FORMAT),
         ('{"paused":true}', '{"on":{}}', NEEDS_KEEP_OFF),
+        ('{"paused":true}', '{"on":{"paused":true}}', NEEDS_KEEP_OFF),
         (None, '{"paused":true}', NEEDS_KEEP_OFF),
         (OFF, '{"wake":{"at":"2099-01-01T00:00:00Z"}}', NEEDS_KEEP_OFF),
         (OFF, '{"wake":{"at":"2099-01-01T00:00:00Z","off":{"by":"alice"}}}', FORMAT),

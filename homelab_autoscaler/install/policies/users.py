@@ -49,10 +49,13 @@ _NAME: Final = f"{_EITHER}.metadata.name"
 _JSON_STRING: Final = r'"([^"\\]|\\.)*"'
 _FORCED_AT: Final = rf'"forcedAt"\s*:\s*({_JSON_STRING})?'
 _FLAT_OBJECT: Final = rf'\{{({_JSON_STRING}|[^{{}}"])*\}}'
-_KNOWN_REQUESTS: Final = (
+_BEFORE_PAUSED: Final = (
     rf'^\{{("adopted":true,?)?("auto":{_FLAT_OBJECT},?)?'
     rf'("claim":{_JSON_STRING},?)?("claimExpiresAt":{_JSON_STRING},?)?'
-    rf'("off":{_FLAT_OBJECT},?)?("on":{_FLAT_OBJECT},?)?("paused":true,?)?'
+    rf'("off":{_FLAT_OBJECT},?)?("on":{_FLAT_OBJECT},?)?'
+)
+_KNOWN_REQUESTS: Final = (
+    rf'{_BEFORE_PAUSED}("paused":true,?)?'
     rf'("retryAfterClaim":{_JSON_STRING},?)?("scripts":\{{("\w{{4,}}":{_FLAT_OBJECT},?)*\}},?)?("untested":true,?)?'
     rf'("wake":\{{"at":{_JSON_STRING}(,"by":{_JSON_STRING})?\}},?)?'
 )
@@ -89,6 +92,7 @@ def _requests_policy(conditions: dict[str, str]) -> Policy:
         return f"{text}.substring(size({text}.find({_KNOWN_REQUESTS!r})))"
 
     off, escaped_letter = rf'"off"\s*:\s*{_FLAT_OBJECT}|"paused"\s*:\s*true', r"\\u00[4-7]"
+    paused = f'{_BEFORE_PAUSED}"paused":true'  # Unlike `off`, this does not match the key in a nested object.
     author_hint = _grant_hint("update", slots, "admin")
     return Policy(
         name=f"{MANAGER}-requests",
@@ -129,7 +133,8 @@ def _requests_policy(conditions: dict[str, str]) -> Policy:
                 f"you are not allowed to force a shutdown. {_grant_hint(FORCE, NodeClaim.resource, 'admin')}",
             ),
             require(
-                f"variables.isAuthor || variables.new.findAll({off!r}) == variables.old.findAll({off!r}) || "
+                f"variables.isAuthor || variables.new.findAll({off!r}) == variables.old.findAll({off!r}) && "
+                f"variables.new.matches({paused!r}) == variables.old.matches({paused!r}) || "
                 f"{_may(KEEP_OFF, slots, _NAME)}",
                 f"you are not allowed to set or replace the mode off. {_grant_hint(KEEP_OFF, slots, 'admin')}",
             ),
