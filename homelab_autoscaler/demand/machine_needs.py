@@ -11,7 +11,7 @@ from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.usage import BlockingPod, has_no_replacement, is_workload
 from homelab_autoscaler.lifecycle.powered_off import is_suspended
 from homelab_autoscaler.slot.boot import Boot
-from homelab_autoscaler.slot.boot.record import State
+from homelab_autoscaler.slot.boot.record import DevicePower, State
 from homelab_autoscaler.slot.ignored_pods import is_ignored
 from homelab_autoscaler.slot.machine_addresses import hosts_of, hosts_of_node, without_domain
 
@@ -176,6 +176,8 @@ class MachineNeeds:
         node = self._view.node_named(need.pod.state.node_name)
         # After a successful shutdown Job, the operator deletes the Node or sets its Suspended condition.
         if node is None or is_suspended(node) or _is_out_of_service(node):
+            return False
+        if any(Boot.read(slot).device is DevicePower.OFF for slot in self._view.slots_for_node(node.name)):
             return False
         return need.is_from_volume and need.pod.state.has_kubelet_status
 

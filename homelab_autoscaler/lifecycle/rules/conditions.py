@@ -14,7 +14,7 @@ from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.rules.silence import PROBE_FAILED
 from homelab_autoscaler.phase import has_foreign_cordon, has_lasting_cordon
-from homelab_autoscaler.slot.boot.record import Failure
+from homelab_autoscaler.slot.boot.record import DevicePower, Failure
 from homelab_autoscaler.slot.job_identity import job_type
 
 if TYPE_CHECKING:
@@ -135,8 +135,9 @@ def last_job_failure(snapshot: SlotSnapshot) -> list[Condition]:
     is_current = created_at is None or created_at <= (
         command.ended_at or snapshot.shutdown_progress.ended_at or created_at
     )
-    # A Job that could not reach a silent machine shows no fault.
-    is_relevant = snapshot.is_running or snapshot.boot.is_reported_on or not command.refused_at
+    # A Job that could not reach a silent machine shows no fault. Nor does one whose machine is off after all.
+    may_have_failed = not command.refused_at and snapshot.boot.device is not DevicePower.OFF
+    is_relevant = snapshot.is_running or snapshot.boot.is_reported_on or may_have_failed
     if command.error and command.failure is not Failure.INHIBITED and is_current and is_relevant:
         message = f"a shutdown Job failed: {command.error}"
         return [new_condition(SlotCondition.JOB_FAILED, True, events.SHUTDOWN_JOB_FAILED, message)]

@@ -282,7 +282,7 @@ def test_drain_waits_until_pdb_allows_eviction(pool, installation, cluster, work
 @pytest.mark.kubelet
 def test_local_volume_and_its_data_survive_power_cycle(pool, installation, cluster, workload, machines):
     machine = machines[0]
-    pool.define(machine)
+    pool.define(machine, driver=True)  # A container keeps its boot ID, so only its device shows the power cycle.
     pool.create_claim(machine)
     pool.until_ready(machine)
     # /var is on disk in a kind node, and /tmp is not.

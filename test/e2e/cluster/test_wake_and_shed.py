@@ -23,7 +23,7 @@ POOL = f"{GROUPS}/{GROUP}"
 @pytest.mark.kubelet
 def test_pod_with_a_local_volume_wakes_only_its_own_machine(pool, installation, cluster, workload, machines):
     other, machine = machines  # Without the volume, the first machine would be chosen.
-    pool.define(machine)
+    pool.define(machine, driver=True)  # A container keeps its boot ID, so only its device shows the power cycle.
     pool.define(other)
     cluster.patch(POOL, {"spec": {"wakeOnDemand": {"idleTimeout": "5s"}}})
     workload.mount_local_volume(machine.node_name, "/var/tmp")
@@ -96,7 +96,7 @@ def test_helm_upgrade_of_a_daemon_set_boots_a_kept_node_once(
 ):
     machine, other = machines  # The other machine has no slot, so its Node would block the rollout.
     cluster.patch(POOL, {"spec": {"nodeObjects": "Keep", "wakeOnDemand": {"idleTimeout": "1h"}}})
-    pool.define(machine)
+    pool.define(machine, driver=True)
     release = HelmRelease("agent", NAMESPACE, e2e_environment.kubeconfig, tmp_path)
 
     def until_kept():

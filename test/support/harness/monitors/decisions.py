@@ -196,7 +196,7 @@ class NoShutdownWhileSilent(UnsuspendMonitor):
 
     def check(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         yield from super().check(entry, state)
-        if isinstance(entry, PowerChange) and entry.power == "up":
+        if isinstance(entry, PowerChange) and entry.power in {"up", "stopping"}:  # The kubelet stops last.
             self._down_since.pop(entry.machine, None)
         elif isinstance(entry, PowerChange):
             self._down_since.setdefault(entry.machine, entry.at)

@@ -192,7 +192,7 @@ def _possible_sources(slot: str, at: datetime, state: ReplayState) -> set[str]:
         "Adopt": read_record(body).adopted,
         "Dependency": any(state.claims(name) or state.is_on(name) for name in dependents_of(slot, state)),
         "IncreaseSize": has_workload(slot, state),
-        "ManualPowerOn": state.is_on(slot) or node_ready(slot, state) == "True",
+        "ManualPowerOn": state.is_on(slot) or node_ready(slot, state) in {"True", "False"},
         "Rollout": rollouts and rollouts.active,
         "Schedule": schedules_of(slot, state),
         "WakeOnDemand": may_wake_on_demand(slot, state),
