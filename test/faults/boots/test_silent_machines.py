@@ -112,6 +112,20 @@ def test_force_that_cannot_power_off_a_silent_machine_names_the_power_button(clu
     assert (shown(cluster)[0], job_commands(cluster)) == ("Problem", ["on"])
 
 
+@pytest.mark.exhaustive
+def test_machine_is_off_once_its_power_button_has_followed_a_failed_force(cluster):
+    cluster.add_machine(slot=BMC, boot_seconds=5)
+    set_on(cluster)
+    hang(cluster)
+    cluster.set_behaviour("m", power_off="lie")
+    cluster.run(70)
+    run_cli(cluster, "off m --force")
+    cluster.until("failed", lambda: "power button" in shown(cluster)[1], within=400, step=5)
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+    run_cli(cluster, "auto m")
+    wait_for_status(cluster, "Off", 400)
+
+
 def test_nas_that_is_shut_down_in_use_is_off_without_an_alarm(cluster):
     cluster.add_standalone_machine(boot_seconds=5)
     use_until_it_is_the_only_reason(cluster)

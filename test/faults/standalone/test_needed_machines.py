@@ -6,6 +6,7 @@ import pytest
 from virtual.cli import run_cli
 from virtual.cluster import NAMESPACE, VirtualCluster
 from virtual.daemon_sets import DaemonSet
+from virtual.drivers import redfish_slot_spec
 from virtual.operator import pause_watch_events
 from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UPS_SPEC
@@ -433,9 +434,8 @@ def test_mount_counts_while_a_hung_node_is_started_again(cluster, restarts):
 
 
 def lose_worker(cluster):
-    """Cut the power of a worker with a mount. Its shutdown Job cannot reach it, as with SSH."""
+    """Cut the power of a worker with a mount. It has no device that could report that."""
     start_pod_on_worker(cluster)
-    cluster.set_power_script("off", "w", commands_sent=0, code=1)
     cluster.simulated_machine("w").cut_power()
     cluster.run(1100)
 
@@ -462,6 +462,17 @@ def test_user_can_end_the_mount_of_a_node_that_lost_power(cluster, fix):
     else:
         cluster.create_claim("w")
     wait_for(cluster, "Off")
+
+
+@pytest.mark.exhaustive
+def test_mount_ends_when_the_device_of_its_node_reports_it_off(cluster):
+    start_pod_on_worker(cluster)
+    bmc = {"startupPodSpec": None, "shutdownPodSpec": None} | redfish_slot_spec("w")
+    cluster.client.patch(Node, "w", NAMESPACE, MergePatch({"spec": bmc}))
+    cluster.simulated_machine("w").cut_power()
+    cluster.run(60)
+    run_cli(cluster, "off w")
+    cluster.until("off", lambda: "off" in cluster.commands(), within=600, step=5)
 
 
 @pytest.mark.exhaustive
