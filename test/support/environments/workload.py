@@ -76,7 +76,7 @@ class Workload:
     def create_small_deployment(self, app: str, preferred_node: str, **pod) -> None:
         """Create a Deployment with one small pod that has an emptyDir. `pod` has further fields of the pod's spec."""
         template = self._small_template(app, preferred_node, self._container["command"], **pod)
-        template["spec"]["containers"][0]["volumeMounts"] = [{"name": "scratch", "mountPath": "/scratch"}]
+        template["spec"]["containers"][0]["volumeMounts"] = [{"name": "scratch", "mountPath": "/tmp"}]
         template["spec"]["volumes"] = [{"name": "scratch", "emptyDir": {}}]
         spec = {"replicas": 1, "selector": {"matchLabels": {"app": app}}, "template": template}
         self._cluster.create(_DEPLOYMENTS, {"metadata": {"name": app}, "spec": spec})

@@ -66,6 +66,8 @@ class CompletedWhenOff(GroundTruthMonitor):
                 self._started_at.pop(entry.machine, None)
         elif entry.kind == "claim" and is_committed(entry.before):
             yield from self._check_release(entry, state)
+            if entry.after and phase(entry.before) == "booting" and phase(entry.after) == "failed":
+                self._started_at.pop(entry.after["spec"]["slotRef"]["name"], None)  # No claim awaits a failed boot.
         for slot in list(self._started_at):
             if state.power.get(slot) == "up" and node_ready(slot, state) == "True":
                 del self._started_at[slot]

@@ -267,7 +267,8 @@ class Household(Homelab):
             return ""
         self.cluster.call_in_loop(lambda: computer.reboot(seconds))
         now = self.cluster.time.now()
-        self._hidden.append((computer.name, now, now + timedelta(seconds=computer.boot_seconds)))
+        if not computer.is_booting_slowly:  # A slow boot can be cut short, so `_update_visibility` follows it.
+            self._hidden.append((computer.name, now, now + timedelta(seconds=computer.boot_seconds)))
         return f"{description}, which takes {computer.boot_seconds:.0f} s"
 
     def schedule_disk_check(self, computer: Computer) -> str:
