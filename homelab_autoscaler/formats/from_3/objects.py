@@ -3,7 +3,7 @@
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.formats.from_1.records import time_text
+from homelab_autoscaler.formats.from_1.records import time_of, time_text
 from homelab_autoscaler.formats.from_3.records import BOOT, COMMAND, OldBoot, OldCommand, read_records
 from homelab_autoscaler.formats.stored import annotations_of, read_record, record_text, with_annotations, without_empty
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 _END_REASON: Final = "infra.homecluster.dev/end-reason"
 _SEQUENCE: Final = "infra.homecluster.dev/shutdown-sequence"
-_SHED: Final = "UPSShed"
+_SHED: Final = "UpsShed"
 
 
 def convert_machine(machine: StoredMachine, now: datetime) -> StoredMachine:
@@ -48,21 +48,29 @@ def _boot(machine: StoredMachine, old: OldBoot, command: OldCommand, now: dateti
     if new_command.get("outcome", "NotSent") != "NotSent":
         new_command.setdefault("at", time_text(now))
     since = time_text(old.since) if old.id or not old.manual else None  # Otherwise only the device has shown the boot.
+    is_outside = old.manual and not _was_adopted(machine, old)
     return (old.model_extra or {}) | {
         "state": _state(old, command),
         "id": old.id,
         "since": since,
         "beganAt": since,
-        "origin": since and ("Outside" if old.manual else "Operator"),
+        "origin": since and ("Outside" if is_outside else "Unknown" if old.manual else "Operator"),
         "hasOwner": old.has_owner,
-        "keptSince": since if old.manual and not old.has_owner else None,
-        "isReclaimDue": bool(since) and old.manual and old.has_owner,
-        "hasGrace": old.manual or old.immediate_restarts > 0,
+        "keptSince": since if is_outside and not old.has_owner else None,
+        "isReclaimDue": bool(since) and is_outside and old.has_owner,
+        "hasGrace": is_outside or old.immediate_restarts > 0,
         "restarts": old.immediate_restarts,
         "wasShed": _was_shed(machine),
         "command": new_command or None,
         "startup": _startup(old, command),
     }
+
+
+def _was_adopted(machine: StoredMachine, old: OldBoot) -> bool:
+    """Return whether the machine was adopted during this boot. Format 1 stored such a boot as a manual one."""
+    adoptions = (claim for claim in machine.claims if claim["spec"]["request"]["call"] == "Adopt")
+    times = (time_of(claim["metadata"].get("creationTimestamp")) for claim in adoptions)
+    return any(at and old.since and at >= old.since for at in times)
 
 
 def _state(old: OldBoot, command: OldCommand) -> str:

@@ -110,6 +110,8 @@ def test_requests_and_facts_keep_their_meaning(recording):
 
     assert slots_with(lambda slot: StoredRequests.read(slot).untested) == {"untested"}
     assert slots_with(lambda slot: StoredRequests.read(slot).adopted) >= {"adopted", "shed-adopted"}
+    assert slots_with(lambda slot: Boot.read(slot).was_shed) == {"shed-on", "shed-on-until", "shed-adopted"}
+    assert Boot.read(recording.slot("adopted")).kept_since is None
     assert slots_with(has_passed_test) == {"tested"}
     assert slots_with(find_former_conflict) >= {"device-orphan"}
     assert RememberedNode.read(recording.slot("identity")).system_uuid

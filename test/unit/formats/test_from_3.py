@@ -87,12 +87,12 @@ CASES = {
         replace(UP, command=PowerOffCommand(refused_at=AT, error="e", failure=Failure.INHIBITED)),
     ),
     "lost boot": (stored(None, OLD_SENT), Boot(State.STOPPING, command=SENT)),
-    "shed": (stored(OLD_UP, lastClaim={"reason": "UPSShed"}), replace(UP, was_shed=True)),
+    "shed": (stored(OLD_UP, lastClaim={"reason": "UpsShed"}), replace(UP, was_shed=True)),
     "ready again after it was shed": (
         stored(
             OLD_UP,
             claims=[make.claim(phase="ready", committed=True, readyAt=timestamp_at(-30))],
-            lastClaim={"reason": "UPSShed"},
+            lastClaim={"reason": "UpsShed"},
         ),
         UP,
     ),
