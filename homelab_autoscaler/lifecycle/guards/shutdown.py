@@ -241,6 +241,17 @@ def keeps_restarting(inputs: GuardInput) -> Delay | None:
     return Delay("ReturnsAfterShutdown", message, until, condition, warning=condition)
 
 
+def restarts_in_power_cut(inputs: GuardInput) -> Delay | None:
+    """Do not cycle a machine on battery power that boots again after each shutdown."""
+    if (until := holds.power_cut_restart_wait_until(inputs.snapshot)) is None:
+        return None
+    message = (
+        f"the machine comes back on after each shutdown, so the next one waits until {format_time(until)}. To power "
+        f"it off now, run `homelab-autoscaler off {inputs.snapshot.slot.name} --force`"
+    )
+    return Delay("ReturnsAfterShutdown", message, until)
+
+
 def flapping(inputs: GuardInput) -> Delay | None:
     """Pause a slot that was shut down too often within the flapping window."""
     record = inputs.snapshot.shutdown_progress

@@ -162,6 +162,8 @@ GUARDS: Final = (
           shutdown.mass_failure, WAITS, IGNORED),
     Guard("The machine has [restarted](boots.md#restarts) after each of its last shutdowns",
           shutdown.keeps_restarting, IN_SERVICE, IGNORED),
+    Guard("In a power cut, the machine keeps restarting",
+          shutdown.restarts_in_power_cut, IGNORED, IN_SERVICE),
     Guard("The machine was shut down too often",
           shutdown.flapping, WAITS, IGNORED),
     Guard("Too many shutdown Jobs in a row have left the machine on",

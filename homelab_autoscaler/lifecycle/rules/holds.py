@@ -13,6 +13,8 @@ if TYPE_CHECKING:
 _DEFAULT_KEEP_FOR: Final = timedelta(hours=2)
 _RESTART_WAITS: Final = tuple(timedelta(hours=hours) for hours in (0, 0, 1, 2, 4, 8, 16, 24))
 """By the number of restarts in a row."""
+_POWER_CUT_DIVISOR: Final = 6
+"""A battery does not last for hours, so the first wait in a power cut is ten minutes."""
 
 
 def keep_for(snapshot: SlotSnapshot) -> timedelta:
@@ -36,9 +38,21 @@ def grace_until(snapshot: SlotSnapshot) -> datetime | None:
 
 def restart_wait_until(snapshot: SlotSnapshot) -> datetime | None:
     """Return until when a machine stays on that keeps booting after its shutdowns, or None."""
-    boot = snapshot.boot
-    wait = _RESTART_WAITS[min(boot.restarts, len(_RESTART_WAITS) - 1)]
-    return _end_if_ahead(snapshot, boot.since, wait) if boot.has_grace and wait else None
+    return _end_if_ahead(snapshot, snapshot.boot.since, _restart_wait(snapshot)) if snapshot.boot.has_grace else None
+
+
+def power_cut_restart_wait_until(snapshot: SlotSnapshot) -> datetime | None:
+    """Like `restart_wait_until`, for a machine that has restarted during the power cut that sheds its pool."""
+    ups, booted_at = snapshot.group.status.ups if snapshot.group else None, snapshot.boot.since
+    if not snapshot.is_shedding or snapshot.is_forced or ups is None or ups.since is None:
+        return None
+    if booted_at is None or booted_at <= ups.since:
+        return None
+    return _end_if_ahead(snapshot, booted_at, _restart_wait(snapshot) / _POWER_CUT_DIVISOR)
+
+
+def _restart_wait(snapshot: SlotSnapshot) -> timedelta:
+    return _RESTART_WAITS[min(snapshot.boot.restarts, len(_RESTART_WAITS) - 1)]
 
 
 def _idle_timeout(snapshot: SlotSnapshot) -> timedelta:

@@ -421,6 +421,20 @@ def check_keeps_restarting(cluster, operation):
     assert waiting_text(cluster, cluster.slot()).startswith("ReturnsAfterShutdown")
 
 
+def check_restarts_in_power_cut(cluster, operation):
+    """In a power cut, the third shutdown of a machine that keeps booting waits. Its node accepts no pods."""
+    cluster.apply_group(ups=UPS_SPEC)
+    prepare_operation(cluster, operation)
+    cluster.ups.report(LOW_BATTERY)
+    for _ in range(2):
+        cluster.until("off", lambda: cluster.power() == "off", within=120, step=2)
+        cluster.press_power_button()
+        cluster.run(5)
+    cluster.run(10)
+    assert (len(created_jobs(cluster, operation)), cluster.node().spec.unschedulable) == (2, True)
+    cluster.until("off", lambda: cluster.power() == "off", within=610, step=30)
+
+
 def check_undrainable_for_owner(cluster, _operation):
     """A control plane node that its owner powered on is neither drained nor reclaimed."""
     labels = {"node-role.kubernetes.io/control-plane": ""}
@@ -770,6 +784,7 @@ SCENARIOS = {
     "mounted_by_shed_node": {check_mounted_by_shed_node: SHUTDOWN},
     "mass_failure": {check_mass_failure: SHUTDOWN},
     "keeps_restarting": {check_keeps_restarting: SHUTDOWN},
+    "restarts_in_power_cut": {check_restarts_in_power_cut: SHUTDOWN},
     "flapping": {check_flapping: SHUTDOWN},
     "attempts_exhausted": {check_attempts_exhausted: SHUTDOWN},
     "retry_backoff": {check_retry_backoff: SHUTDOWN},

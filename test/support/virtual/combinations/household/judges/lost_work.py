@@ -35,6 +35,7 @@ class LostWorkJudge:
         self._mounted_since: dict[str, float] = {}
         self._may_have_guest = Period()
         self._running_on_battery = Period()
+        self._shedding = Period()
         self._computer.machine.on_change(self._check_guests_at_stop)
 
     def sample(self) -> None:
@@ -43,6 +44,7 @@ class LostWorkJudge:
         has_reported_guest = computer.foreign_guest_since is not None and computer.has_check
         cannot_be_asked = bool(computer.dependents) and not computer.is_check_working
         self._may_have_guest.update(now, is_true=has_reported_guest or cannot_be_asked)
+        self._shedding.update(now, is_true=self._demand.is_shedding())
         self._running_on_battery.update(now, is_true=self._must_be_shed())
         if self._running_on_battery.seconds > _SHED_SECONDS:
             self._report(Rule.DRAINED_BATTERY, "has run for five minutes in a power cut, although nothing keeps it on")
@@ -179,7 +181,13 @@ class LostWorkJudge:
             return False
         if computer.reclaimed or self._demand.may_be_with_owner:
             return False
-        return self._can_shut_down() and not self._is_needed_by_others()
+        return self._can_shut_down() and not (self._is_needed_by_others() or self._keeps_restarting())
+
+    def _keeps_restarting(self) -> bool:
+        """Return whether it is up after two shutdowns in half an hour, the last of them in this power cut."""
+        times = self._computer.shutdown_times[-2:]
+        is_in_power_cut = bool(times) and self._world.now - times[-1] <= self._shedding.seconds + REACTION_SECONDS
+        return len(times) == 2 and times[1] - times[0] < 1800 and is_in_power_cut
 
     def _can_shut_down(self) -> bool:
         computer = self._computer
