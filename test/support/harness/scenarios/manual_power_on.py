@@ -125,7 +125,12 @@ MANUAL_POWER_ON_SCENARIOS: Final = (
         wait_for_end=_wait_until_left_on,
     ),
     _scenario(window_borrows_owners_machine, before=_owner_powers_on, wait_for_end=_wait_until_left_on),
-    _scenario(owner_logs_out, slot={"activityCheck": ACTIVITY_CHECK}, group={"manualPowerOn": {"keepFor": "3m"}}),
+    _scenario(
+        owner_logs_out,
+        slot={"activityCheck": ACTIVITY_CHECK},
+        # With `Auto`, a Node is kept if its first drain begins before the operator has inspected its storage.
+        group={"manualPowerOn": {"keepFor": "3m"}, "nodeObjects": "Delete"},
+    ),
     _scenario(
         owner_powers_on_after_shutdown,
         before=boot,

@@ -66,6 +66,7 @@ def reclaimed_during_drain(pool: PoolClient, machine: str) -> None:
     (claim,) = pool.claims()
     pool.delete_claim(claim)
     pool.until("cordoned", lambda: pool.node(f"node-{machine}").spec.unschedulable)
+    pool.until("the claim shows why it waits", lambda: all(each.condition("Waiting") for each in pool.claims()))
     MachineOwner(pool, machine).request_reclaim()
 
 
