@@ -160,7 +160,7 @@ class VirtualPool(PoolClient):
         while True:
             self._restart_if_killed()
             # A machine can lose power without a later write, so also check once a minute.
-            if changed.is_set() or self.clock.monotonic() >= checked_at + 60:
+            if changed.is_set() or self.clock.monotonic() >= min(checked_at + 60, end):
                 changed.clear()
                 checked_at = self.clock.monotonic()
                 self._sample_target(settled=False)

@@ -293,7 +293,8 @@ LIFECYCLE_SCENARIOS = (
         benign=(r"slot .*status\.lastClaim.*",),
     ),
     Scenario(claim_deleted_at_readiness_gate, machine=_BLOCKED_AT_GATE),
-    Scenario(claim_deleted_before_node_registers, machine=_NEVER_BOOTS),
+    # The claim waits for a whole boot window.
+    Scenario(claim_deleted_before_node_registers, machine=_NEVER_BOOTS, virtual_only=True),
     # No Node ever registers, so there is no shutdown to settle. Each attempt waits for the full Job timeout, even if
     # the Job ends early.
     Scenario(
