@@ -256,7 +256,8 @@ def _fail_three_times(pool: PoolClient, machine: str, reason: str) -> None:
         pool.until("failed", lambda: pool.phase(claim) == "failed")  # noqa: B023 - called at once
         pool.until("no claim has the finalizer", lambda: not any(entry.committed for entry in pool.claims()))
         pool.until("lastClaim is updated", lambda: pool.last_claim(machine) == (claim.uid, reason))  # noqa: B023
-    pool.pass_time(2)  # `lastClaim` cannot order two claims that end in the same second.
+    later = pool.clock.monotonic() + 2  # `lastClaim` cannot order two claims that end in the same second.
+    pool.until("two seconds have passed", lambda: pool.clock.monotonic() >= later)
     last = pool.create_claim(machine)
     pool.until("rejected", lambda: pool.phase(last) == "failed")
 

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Any, Final
 from virtual.activity import ACTIVITY_CHECK
 
 from harness.owner import RECLAIM_COMMANDS, MachineOwner
-from harness.scenarios.lifecycle import ACTIVATION_PATHS, Scenario, boot, wait_until_asleep
+from harness.scenarios.lifecycle import ACTIVATION_PATHS, Scenario, boot, wait_until_asleep, wait_until_off
 from harness.scenarios.schedules import wait_until_active_and_ready
 from harness.schedule import ALWAYS_OPEN, ScheduleClient
 from homelab_api import names
@@ -95,6 +95,14 @@ def _power_on_soon(pool: VirtualPool) -> None:
     pool.send_manual_command("on")
 
 
+def _boot_and_shut_down(pool: VirtualPool, machine: str) -> None:
+    """Let the operator inspect the node's storage. A Node is kept if its first drain begins before that."""
+    boot(pool, machine)
+    pool.delete_claim(*pool.claims())
+    wait_until_off(pool, machine)
+    pool.pass_time(600)
+
+
 def _owner_powers_on(pool: VirtualPool, machine: str) -> None:
     MachineOwner(pool, machine).set_reclaim_commands(*RECLAIM_COMMANDS)
     pool.pass_time(2)
@@ -128,8 +136,8 @@ MANUAL_POWER_ON_SCENARIOS: Final = (
     _scenario(
         owner_logs_out,
         slot={"activityCheck": ACTIVITY_CHECK},
-        # With `Auto`, a Node is kept if its first drain begins before the operator has inspected its storage.
-        group={"manualPowerOn": {"keepFor": "3m"}, "nodeObjects": "Delete"},
+        group={"manualPowerOn": {"keepFor": "3m"}},
+        before=_boot_and_shut_down,
     ),
     _scenario(
         owner_powers_on_after_shutdown,
