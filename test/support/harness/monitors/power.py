@@ -122,7 +122,8 @@ class OneOperationAtATime(Monitor):
         # A schedule can reuse the name of a deleted claim, and so of its Job.
         claim = owner_uid(state.known_jobs[entry.sender]) if entry.sender in state.known_jobs else ""
         self._sent[entry.sender, claim, entry.command] += 1
-        if self._sent[entry.sender, claim, entry.command] > 1:
+        may_escalate = entry.command == "off" and "hardAfterSeconds" in str(state.objects.get(("slot", entry.machine)))
+        if self._sent[entry.sender, claim, entry.command] > (2 if may_escalate else 1):
             yield f"Job {entry.sender} sent {entry.command} to {entry.machine} more than once"
         if entry.command == "on" and claim:
             self._power_ons_by_claim[claim] += 1

@@ -35,6 +35,7 @@ from harness.monitors.user_requests import read_record, request_ends, sources_of
 from harness.monitors.wakes import has_workload, may_wake_on_demand
 from harness.record import ObjectChange
 from homelab_api import names
+from homelab_autoscaler.slot.requests import ENDED_SCRIPTS
 from homelab_autoscaler.slot.rollout_record import RolloutRecord
 
 if TYPE_CHECKING:
@@ -75,6 +76,8 @@ class UserRequestsKept(Monitor):
         slot = entry.before["spec"]["slotRef"]["name"]
         user = state.user_requests[slot]
         keys = user.certain(entry.at)
+        if node_ready(slot, state) == "Unknown":
+            keys = keys - {f"script {ENDED_SCRIPTS}"}  # The minute after a script wakes nothing.
         if not state.history.single_threaded:
             keys = {key for key in keys if entry.at > user.made_at[key] + REACTION_TIME}
         if not keys or _is_overruled(slot, entry.at, state) or any(map(requests_machine, state.claims(slot))):
