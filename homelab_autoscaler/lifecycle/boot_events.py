@@ -231,9 +231,9 @@ class BootObserver:
         slot = self._snapshot.slot
         if slot.metadata.annotations.get(names.ANNOTATION_ABANDON) == slot.uid and self.boot.is_reported_on:
             return events.DeviceReports(self._now, DevicePower.OFF)  # A user has checked the machine.
-        needs_answer = self.boot.state is State.SILENT and self.boot.device is not DevicePower.UNKNOWN
+        needs_answer = self.boot.state is State.SILENT and self.boot.device is not DevicePower.NOT_ASKED
         if needs_answer and not silence.can_ask_device(self._snapshot, self._deps.settings):
-            return events.DeviceReports(self._now, DevicePower.UNKNOWN)
+            return events.DeviceReports(self._now, DevicePower.NOT_ASKED)
         return None
 
     def _find_check_answer(self) -> events.Event | None:

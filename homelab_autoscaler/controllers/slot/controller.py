@@ -108,6 +108,8 @@ def _undo_shutdown_without_group(steps: Steps) -> None:
 def _follow_reclaim(steps: Steps) -> None:
     """End the operation that a reclaim has interrupted, and find out whether the owner still uses the machine."""
     steps.run(update_kept_node, cleanup.unlock_after_reclaim, partial(activity.check_activity, result=steps.result))
+    if steps.snapshot.slot.spec.depends_on:
+        steps.run(probe_power)  # Its hosts stay on while its power device reports it on.
 
 
 def _operate(steps: Steps) -> None:

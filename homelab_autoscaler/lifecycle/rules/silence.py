@@ -40,7 +40,8 @@ def is_woken(snapshot: SlotSnapshot) -> bool:
 
 def can_ask_device(snapshot: SlotSnapshot, settings: Settings) -> bool:
     """Return whether a probe Job can find out if the machine is on. A host may be the device."""
-    is_allowed = bool(settings.probe_after) and not snapshot.is_reclaimed
+    is_needed = not snapshot.is_reclaimed or bool(snapshot.slot.spec.depends_on)  # Its hosts wait for the answer.
+    is_allowed = bool(settings.probe_after) and is_needed
     return is_allowed and state_reporting_step(snapshot.slot) is not None and not snapshot.silent_host
 
 
@@ -53,7 +54,7 @@ def device_question_at(snapshot: SlotSnapshot, settings: Settings) -> datetime |
         return None  # The next claim's startup is about to ask.
     if boot.is_reported_on:
         return (boot.device_at or snapshot.now) + timedelta(seconds=settings.probe_after)
-    return snapshot.now if boot.state is State.SILENT and boot.device is None else None
+    return snapshot.now if boot.state is State.SILENT and boot.device in {None, DevicePower.NOT_ASKED} else None
 
 
 def device_power(snapshot: SlotSnapshot, reported: PowerAction | None) -> DevicePower:

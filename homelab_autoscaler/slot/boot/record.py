@@ -65,7 +65,9 @@ class DevicePower(StrEnum):
     OFF = "Off"
     """The machine is off or asleep."""
     UNKNOWN = "Unknown"
-    """There is no such device, it did not answer, or its answer proves nothing."""
+    """It did not answer, or its answer proves nothing."""
+    NOT_ASKED = "NotAsked"
+    """There is no such device, or it cannot be asked now. It is asked as soon as that is possible."""
 
 
 class Outcome(StrEnum):

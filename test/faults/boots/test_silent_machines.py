@@ -185,10 +185,13 @@ def test_power_cut_shuts_down_a_silent_node_unless_it_has_an_owner(cluster, slot
     assert job_commands(cluster) == commands
 
 
-def test_host_stays_on_while_the_device_of_a_silent_dependent_reports_it_on(cluster):
+@pytest.mark.parametrize("is_reclaimed", [False, pytest.param(True, marks=pytest.mark.exhaustive)])
+def test_host_stays_on_while_the_device_of_a_silent_dependent_reports_it_on(cluster, is_reclaimed):
     cluster.add_standalone_machine("host", boot_seconds=5)
     cluster.add_machine(slot=BMC | {"dependsOn": ["host"]}, boot_seconds=5)
     set_on(cluster)
+    if is_reclaimed:
+        run_cli(cluster, "reclaim m --yes")
     hang(cluster)
     cluster.run(70)
     run_cli(cluster, "auto m")
@@ -196,6 +199,17 @@ def test_host_stays_on_while_the_device_of_a_silent_dependent_reports_it_on(clus
     assert cluster.power("host") == "up"
     cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
     wait_for_power(cluster, "off", 400, "host")
+
+
+def test_device_that_could_not_be_asked_is_asked_later(cluster):
+    cluster.add_machine(slot=BMC, boot_seconds=5)
+    set_on(cluster)
+    run_cli(cluster, "reclaim m --yes")
+    hang(cluster)
+    cluster.run(70)
+    run_cli(cluster, "return m")
+    cluster.run(30)
+    assert "its power device reports it on" in shown(cluster)[1]
 
 
 @pytest.mark.parametrize(("kind", "is_woken"), [("StatefulSet", True), ("ReplicaSet", False)])

@@ -64,6 +64,8 @@ class CompletedWhenOff(GroundTruthMonitor):
         elif isinstance(entry, PowerChange):
             if entry.power == "off":
                 self._started_at.pop(entry.machine, None)
+            elif entry.power == "booting" and entry.machine not in self._started_at:
+                self._restarted_manually.add(entry.machine)  # A reboot has no command.
         elif entry.kind == "claim" and is_committed(entry.before):
             yield from self._check_release(entry, state)
             if entry.after and phase(entry.before) == "booting" and phase(entry.after) == "failed":

@@ -248,10 +248,10 @@ def sent_nothing(job_name: str, state: ReplayState) -> bool:
 
 
 class NoJobsWhileReclaimed(Monitor):
-    """No Job is unsuspended while the slot has a NodeReclaim, except the activity check after an outside boot.
+    """No Job is unsuspended while the slot has a NodeReclaim, except those that only read.
 
-    A Job that was created before the reclaim may still be unsuspended until `JobsStopped` is True. The operator then
-    stops it.
+    Those are the activity check after an outside boot, and the probe of a dependent. A Job that was created before the
+    reclaim may still be unsuspended until `JobsStopped` is True. The operator then stops it.
     """
 
     guarantee = "S9"
@@ -267,8 +267,10 @@ class NoJobsWhileReclaimed(Monitor):
         reclaim = job and self._reclaim_for(job_slot(job), state)
         if reclaim and job_type(job) != names.JOB_TYPE_RECLAIM:
             is_check = job_type(job) == names.JOB_TYPE_ACTIVITY and reclaim["spec"].get("source") == "PowerButton"
+            has_hosts = state.objects.get(("slot", job_slot(job)), {}).get("spec", {}).get("dependsOn")
+            is_read = is_check or (job_type(job) == names.JOB_TYPE_PROBE and has_hosts)
             stopped = conditions(reclaim).get("JobsStopped") == "True"
-            if not is_check and (stopped or job["metadata"]["name"] in self._created_during_reclaim):
+            if not is_read and (stopped or job["metadata"]["name"] in self._created_during_reclaim):
                 yield f"Job {job['metadata']['name']} was unsuspended while slot {job_slot(job)} is reclaimed"
         if (
             isinstance(entry, PowerCommand)

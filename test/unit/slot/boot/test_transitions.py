@@ -97,6 +97,7 @@ EVENTS = {
     "device-on": DeviceReports(NOW, DevicePower.ON),
     "device-off": DeviceReports(NOW, DevicePower.OFF),
     "device-unknown": DeviceReports(NOW, DevicePower.UNKNOWN),
+    "device-not-asked": DeviceReports(NOW, DevicePower.NOT_ASKED),
     "check-answers": CheckEnds(NOW, has_answered=True),
     "check-fails": CheckEnds(NOW, has_answered=False),
     "shutdown-begins": ShutdownBegins(NOW, ShutdownCause.NOT_REQUESTED, "node/time", "ada", NOW),
@@ -130,6 +131,7 @@ goes-silent           .       .         .       .             Silent  Off    Sil
 device-on             Silent  Silent    .       .             .       .      .             .       .          .
 device-off            .       .         .       .             .       .      .             Off     Off        Off
 device-unknown        .       .         .       .             .       .      .             .       .          .
+device-not-asked      .       .         .       .             .       .      .             .       .          .
 check-answers         .       .         .       .             .       .      .             NoKub   NoKub      .
 check-fails           .       .         .       .             .       .      .             .       .          Silent
 shutdown-begins       .       .         .       .             .       .      .             .       .          .
