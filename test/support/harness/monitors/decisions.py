@@ -165,7 +165,8 @@ class KeptOnAfterBoot(UnsuspendMonitor):
         is_off = is_required_off(slot, at, state) and not is_earlier_off
         is_taken_over = record.adopted or record.untested or reclaims(slot, state)
         is_deleted = any(map(is_deleted_by_user, state.claims(slot)))
-        return bool(is_off or is_taken_over or is_deleted or is_forced_off(slot, at, state))
+        is_tested = PowerTest.annotation in annotations(state.objects.get(("slot", slot)))
+        return bool(is_off or is_taken_over or is_deleted or is_tested or is_forced_off(slot, at, state))
 
     def check_unsuspend(self, job: JsonObject, at: datetime, state: ReplayState) -> Iterator[str]:
         del state
