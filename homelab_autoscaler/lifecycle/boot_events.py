@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.meta import abbreviate
 from homelab_api.v2alpha1 import ClaimPhase
-from homelab_autoscaler.claim.sources import WAKE, describe_requester
+from homelab_autoscaler.claim.sources import ROLLOUT, WAKE, describe_requester, source_of
 from homelab_autoscaler.claim.transitions import is_deleted_by_user
 from homelab_autoscaler.lifecycle.jobs.client import runs_power_driver
 from homelab_autoscaler.lifecycle.jobs.command import state_reporting_step, uses_wake_on_lan
@@ -277,7 +277,16 @@ class BootObserver:
         is_deleted = deleted_at is not None and deleted_at >= max(began_at, boot.kept_since or began_at)
         is_forced = snapshot.is_shedding or snapshot.has_kill_switch_on or force_end(off, boot, snapshot.now)
         is_tested = find_active_test(snapshot.slot, snapshot.now) is not None
-        return events.HoldsEnd(self._now) if is_deleted or is_forced or is_tested else None
+        return events.HoldsEnd(self._now) if is_deleted or is_forced or is_tested or self._is_for_rollout() else None
+
+    def _is_for_rollout(self) -> bool:
+        """Return whether a rollout's startup has caused this boot, so that no person is expected to log in."""
+        claim, boot = self._snapshot.live_claim, self.boot
+        if claim is None or not claim.is_starting_up or source_of(claim) is not ROLLOUT:
+            return False
+        is_from_startup = boot.since is not None and boot.began_at != boot.since
+        is_new = boot.since != self._snapshot.boot.since
+        return is_new and is_from_startup and not (boot.has_owner or boot.kept_since)
 
     def _find_reclaim(self) -> events.Event | None:
         reclaim = self._snapshot.reclaim

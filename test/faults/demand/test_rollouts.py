@@ -4,6 +4,7 @@ from dataclasses import replace
 from datetime import timedelta
 
 import pytest
+from virtual.activity import ACTIVITY_CHECK
 from virtual.cluster import NAMESPACE, run_sync
 from virtual.daemon_sets import LONGHORN_MANAGER, DaemonSet
 from virtual.kept_nodes import NEVER_READY, boots, sleeping_pool, sources, wait_until_off
@@ -380,3 +381,11 @@ def test_machine_that_is_about_to_power_off_stays_on_after_a_change_that_rolls_o
     assert agent.is_rolled_out()
     wait_until_off(cluster, within=120)
     assert boots(cluster) == 1
+
+
+@pytest.mark.exhaustive
+def test_boot_for_a_rollout_leaves_no_time_to_log_in(cluster):
+    agent = sleeping_pool(cluster, slot={"activityCheck": ACTIVITY_CHECK})
+    agent.set_image("v2")
+    cluster.run(400)
+    assert (agent.is_rolled_out(), cluster.commands()) == (True, CYCLE * 2)

@@ -166,6 +166,9 @@ class KeptOnAfterBoot(UnsuspendMonitor):
         is_taken_over = record.adopted or record.untested or reclaims(slot, state)
         is_deleted = any(map(is_deleted_by_user, state.claims(slot)))
         is_tested = PowerTest.annotation in annotations(state.objects.get(("slot", slot)))
+        calls = {claim["spec"]["request"]["call"] for claim in state.claims(slot) if phase(claim) == "booting"}
+        if "Rollout" in calls and not start.is_outside and not self.has_owner(slot, state):
+            return True
         return bool(is_off or is_taken_over or is_deleted or is_tested or is_forced_off(slot, at, state))
 
     def check_unsuspend(self, job: JsonObject, at: datetime, state: ReplayState) -> Iterator[str]:
