@@ -151,12 +151,13 @@ def test_wake_is_stored_in_the_users_name_unless_the_mode_is_off(homelab, alice,
     key = f"machine/homelab/{machine}"
     assert alice.submit(alice.menu(key)["Wake"]).status == 303
     assert homelab.stored(machine) == StoredRequests(wake=Wake(ANY, ALICE))
-    assert "Its mode stays auto" in alice.act(f"machines/homelab/{machine}/wake").json["messages"][0]
     alice.act(f"machines/homelab/{machine}/off")
     response = alice.act(f"machines/homelab/{machine}/wake")
     assert (response.status, homelab.stored(machine).wake) == (409, None)
     assert "is set to off" in response.json["error"]
-    assert "Wake" not in alice.menu(key)
+    homelab.plane.eventually(lambda: "Wake" not in alice.menu(key), "the menu has no Wake")
+    alice.act(f"machines/homelab/{machine}/auto")
+    assert "Its mode stays auto" in alice.act(f"machines/homelab/{machine}/wake").json["messages"][0]
 
 
 @pytest.mark.parametrize("state", ["adopted", "untested"])
