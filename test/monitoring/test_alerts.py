@@ -209,10 +209,9 @@ def boots_fail(cluster):
     cluster.run_autoscaler(1, 1200, every=60)
 
 
-def all_power_commands_fail(cluster):
-    for action in ("on", "off", "query"):
-        cluster.set_power_script(action, "m", commands_sent=0, code=1)
-    cluster.create_claim()
+def requested_machine_does_not_respond(cluster):
+    cluster.set_behaviour("m", join_refused=True)
+    cluster.create_manual_claim("on")
 
 
 @pytest.mark.parametrize(
@@ -221,7 +220,7 @@ def all_power_commands_fail(cluster):
         ("PowerMismatch", device_reports_off_while_ready),
         ("NeedsHuman", shutdowns_fail),
         ("Exhausted", boots_fail),
-        ("PowerUnknown", all_power_commands_fail),
+        ("PowerUnknown", requested_machine_does_not_respond),
     ],
 )
 def test_machine_failure_appears_in_alert_and_dashboard(promtool, cluster, metrics, name, cause_failure):

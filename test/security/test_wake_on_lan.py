@@ -119,7 +119,7 @@ def test_operator_can_wake_a_standalone_machine_without_a_shutdown(cluster):
 def test_repeated_startup_and_its_pod_pass_the_policies(cluster):
     body = build_wake_job(cluster, "again", names.JOB_TYPE_WAKE, kubernetesNodeName="worker")
     controller, dry_run = cluster.plane.api("system:kube-controller-manager", ("system:masters",)), {"dryRun": "All"}
-    assert not body["spec"]["suspend"]
+    assert body["spec"]["suspend"]
     assert cluster.actor(MANAGER_USER).api.request("POST", JOBS, body=body, query=dry_run).status == 201
     pod = pod_of(body, "again")
     assert controller.request("POST", PODS, body=pod, query=dry_run).status == 201
