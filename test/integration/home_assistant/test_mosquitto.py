@@ -15,6 +15,7 @@ from runtime_helpers import FakeClock
 
 from homelab_api.core import Namespace
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim
+from homelab_autoscaler.formats.version import FORMAT
 from homelab_autoscaler.home_assistant.bridge import MAX_STORED_TOPICS_LENGTH
 from homelab_autoscaler.home_assistant.broker import ACKNOWLEDGEMENT_TIMEOUT, Broker, BrokerError, Connection
 from homelab_autoscaler.home_assistant.discovery import Topics
@@ -74,6 +75,8 @@ def test_controls_boot_reclaim_freeze_and_release_a_machine(lab, home, start_bri
     reason = "requested by a user (Home Assistant), until its mode is changed"
     home.until_state(machine, status="On", reason=reason, requests=1, power=3600, mode="on")
     home.until_state(POOL, machines_on=1, power=3600, freeze="OFF", frozen_until=None)
+    home.send(machine, "mode", "off", "is set to off")  # It has an owner and no activity check.
+    home.until_state(machine, status="Off", mode="off")
     home.send(machine, "mode", "auto", "is set to auto")
     home.until_state(machine, status="Off", mode="auto")
 
@@ -246,7 +249,7 @@ def test_upgrade_replaces_old_messages_and_ignores_retained_commands(lab, home, 
     assert format_topic not in home.retained
 
     restart_home_assistant()
-    assert (announcements(), home.retained[format_topic]) == (1, "3")
+    assert (announcements(), home.retained[format_topic]) == (1, str(FORMAT))
     restart_home_assistant()
     assert announcements() == 0
 
