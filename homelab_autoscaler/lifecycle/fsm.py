@@ -34,7 +34,7 @@ from transitions import Machine
 
 from homelab_autoscaler import phase
 from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd, TransitionContext
-from homelab_autoscaler.lifecycle.operation.unsuspend import stop_orphaned_pods
+from homelab_autoscaler.lifecycle.operation.unsuspend import stop_earlier_jobs
 from homelab_autoscaler.lifecycle.shutdown import launch as shutdown
 from homelab_autoscaler.lifecycle.shutdown import monitor as shutdown_monitor
 from homelab_autoscaler.lifecycle.startup import launch as startup
@@ -81,7 +81,7 @@ TRANSITIONS: Final = (
         Operation.START_NODE, SHUTDOWN, STARTINGUP,
         conditions=(guards_allow,),
         before=(
-            stop_orphaned_pods,
+            stop_earlier_jobs,
             startup.reload_claim,
             startup.wait_for_node_deletion,
             startup.check_job_is_allowed,
@@ -142,7 +142,7 @@ TRANSITIONS: Final = (
         Operation.SHUTDOWN_NODE, READY, SHUTTINGDOWN,
         conditions=(guards_allow,),
         before=(
-            stop_orphaned_pods,
+            stop_earlier_jobs,
             shutdown.check_guards_uncached,
             shutdown.check_job_is_allowed,
             shutdown.lock_slot,

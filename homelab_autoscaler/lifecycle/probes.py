@@ -8,7 +8,7 @@ An answer is a *contradiction* if it is "off" while the Node is Ready, or "on" a
 then repeated once. Two contradictions in a row set the `PowerMismatch` condition.
 
 An answer about a silent machine goes into its boot record. A probe starts only while the slot has no operation and no
-lock, which a conditional write enforces. An operation that starts later stops the probe's pod first. See
+lock, which a conditional write enforces. An operation that starts later cancels the probe first. See
 docs/design/power-drivers.md.
 """
 
@@ -20,6 +20,7 @@ import structlog
 
 from homelab_api import names
 from homelab_api.conditions import new_condition, sanitize_message
+from homelab_api.core import Job
 from homelab_api.meta import abbreviate
 from homelab_api.v2alpha1 import ClaimPhase, Node, PowerState, SlotCondition
 from homelab_autoscaler.claim.names import job_name
@@ -38,14 +39,13 @@ from homelab_autoscaler.lifecycle.rules import silence
 from homelab_autoscaler.lifecycle.step import CONTINUE, StepResult
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import MAX_MESSAGE_LENGTH, PowerResult
-from homelab_autoscaler.runtime import patch_metadata
+from homelab_autoscaler.runtime import get_or_none, patch_metadata
 from homelab_autoscaler.slot.boot.events import DeviceReports
 from homelab_autoscaler.slot.boot.transitions import changes_for
 from homelab_autoscaler.slot.lock import read_lock
 from homelab_autoscaler.slot.probe_record import ProbeOutcome, ProbeRecord
 
 if TYPE_CHECKING:
-    from homelab_api.core import Job
     from homelab_api.meta import Condition
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.jobs.command import PowerCommand
@@ -69,6 +69,7 @@ _CHECK_PREFIXES: Final = (ACTIVITY_PROBE_PREFIX, NO_LOAD_PROBE_PREFIX, NO_LOGINS
 DEBUG_PROBE_PREFIX: Final = "debug-"
 """A value with this prefix, which may follow `MAC_PROBE_PREFIX`, also writes a transcript to the log of the pod."""
 _NO_DEVICE_MESSAGE: Final = "the slot has no power driver to check. Scripts cannot be checked without running them"
+_CANCELLED_MESSAGE: Final = "a power operation has interrupted the probe. Try again when it has ended"
 _MISMATCH_THRESHOLD: Final = 2
 """The number of consecutive contradictions that sets `PowerMismatch`."""
 _MAX_TRIGGER_LENGTH: Final = 256
@@ -121,6 +122,23 @@ def probe_power(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
         return StepResult(deps.power_status.check_pending_probe(snapshot, job))  # Reports a pod that cannot start.
     _record_answer(deps, snapshot, record, job)
     return CONTINUE
+
+
+def cancel_probe(deps: Dependencies, slot: Node) -> bool:
+    """Delete an unfinished probe Job, and record that it has no result. Return whether the slot was patched.
+
+    Raises:
+        ConflictError: The slot changed since it was read.
+    """
+    record = ProbeRecord.read(slot)
+    if record.started_at is None or record.outcome is not None:
+        return False
+    if job := get_or_none(deps.client, Job, probe_job_name(slot, record.started_at), slot.namespace):
+        if job.finished:
+            return False
+        deps.jobs.delete(job)
+    _write_record(deps, slot, replace(record, message=_CANCELLED_MESSAGE, outcome=ProbeOutcome.SKIPPED))
+    return True
 
 
 def _has_transcript(job: Job) -> bool:

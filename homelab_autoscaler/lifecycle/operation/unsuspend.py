@@ -10,7 +10,7 @@ made after the Job was created, shows all of this:
 
 The state is read once more afterwards, and `watch.py` continues from there. See docs/design/crash-safety.md.
 
-Startups and shutdowns also share two steps from here that come before a Job is created: `stop_orphaned_pods` and
+Startups and shutdowns also share two steps from here that come before a Job is created: `stop_earlier_jobs` and
 `waiting_for_job_name`.
 """
 
@@ -28,6 +28,7 @@ from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError, templ
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
 from homelab_autoscaler.lifecycle.operation.transition import RequeueError, TransitionContext
 from homelab_autoscaler.lifecycle.operation.watch import stop_job_if_obsolete
+from homelab_autoscaler.lifecycle.probes import cancel_probe
 from homelab_autoscaler.lifecycle.rules import activity, conditions
 from homelab_autoscaler.lifecycle.rules.silence import must_keep_relay_on
 from homelab_autoscaler.phase import Operation
@@ -51,13 +52,13 @@ _DEFERRED_EVENT_REASONS: Final = {
 }
 
 
-def stop_orphaned_pods(ctx: TransitionContext) -> None:
-    """Before a new Job is created, stop probe pods and the pods of ended Jobs, which could still send a command.
+def stop_earlier_jobs(ctx: TransitionContext) -> None:
+    """Before a new Job is created, stop a probe and the pods of ended Jobs, which could still send a command.
 
     Raises:
-        RequeueError: Such pods were found.
+        RequeueError: A probe or such a pod was found.
     """
-    if ctx.job is None and ctx.deps.jobs.stop_orphaned_pods(ctx.slot):
+    if ctx.job is None and (cancel_probe(ctx.deps, ctx.slot) or ctx.deps.jobs.stop_orphaned_pods(ctx.slot)):
         raise RequeueError(ctx.deps.after_requeue_delay(ctx.snapshot.now))
 
 

@@ -33,11 +33,6 @@ def overdue_at(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:
     return since + boot_window(snapshot, settings) if since else None
 
 
-def is_woken(snapshot: SlotSnapshot) -> bool:
-    """Return whether the slot's status lists a waking request that counts."""
-    return any(entry.wakes and not entry.overruled_by for entry in snapshot.slot.status.requests)
-
-
 def can_ask_device(snapshot: SlotSnapshot, settings: Settings) -> bool:
     """Return whether a probe Job can find out if the machine is on. A host may be the device."""
     is_needed = not snapshot.is_reclaimed or bool(snapshot.slot.spec.depends_on)  # Its hosts wait for the answer.
@@ -47,11 +42,9 @@ def can_ask_device(snapshot: SlotSnapshot, settings: Settings) -> bool:
 
 def device_question_at(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:
     """Return when to ask the device of a silent machine: at once, and again for as long as it reports "on"."""
-    boot, claim = snapshot.boot, snapshot.owning_claim
+    boot = snapshot.boot
     if not can_ask_device(snapshot, settings):
         return None
-    if claim and claim.committed and not claim.wants_machine and is_woken(snapshot):
-        return None  # The next claim's startup is about to ask.
     if boot.is_reported_on:
         return (boot.device_at or snapshot.now) + timedelta(seconds=settings.probe_after)
     return snapshot.now if boot.state is State.SILENT and boot.device in {None, DevicePower.NOT_ASKED} else None

@@ -18,7 +18,7 @@ from homelab_autoscaler.lifecycle.guards.table import first_blocker
 from homelab_autoscaler.lifecycle.jobs.command import state_reporting_step
 from homelab_autoscaler.lifecycle.rules.conditions import unanswered_wake
 from homelab_autoscaler.lifecycle.rules.pause import unusable_node_wait
-from homelab_autoscaler.lifecycle.rules.silence import boot_window, is_woken
+from homelab_autoscaler.lifecycle.rules.silence import boot_window
 from homelab_autoscaler.lifecycle.status import silence
 from homelab_autoscaler.phase import (
     ClaimKind,
@@ -81,7 +81,7 @@ def describe_status(snapshot: SlotSnapshot, conditions: Sequence[Condition], set
         return Display(status, progress)
     is_new_attempt = snapshot.live_claim is not None and status in {DisplayStatus.STARTING, DisplayStatus.ON}
     kinds = [*_PROBLEMS, *(() if is_new_attempt else _EARLIER_FAILURES)]
-    if status is DisplayStatus.OFF and not is_woken(snapshot):
+    if status is DisplayStatus.OFF and not _is_woken(snapshot):
         kinds = [kind for kind in kinds if kind is not SlotCondition.EXHAUSTED]  # The reason names the failed boot.
     found = (find_condition(conditions, kind) for kind in kinds)
     problems = [entry.message for entry in found if entry and SlotCondition.severity(entry) is Severity.PROBLEM]
@@ -120,7 +120,7 @@ def _describe_silent(snapshot: SlotSnapshot) -> Display | None:
     is_confirmed_off = boot.state is State.OFF and boot.command.is_stopping and not snapshot.has_unrecorded_boot
     if snapshot.is_running and not is_confirmed_off:
         return None
-    if is_woken(snapshot) and boot.has_failed_boot:
+    if _is_woken(snapshot) and boot.has_failed_boot:
         return Display(DisplayStatus.PROBLEM, silence.describe_failed_boot(snapshot))
     if claim is not None and (claim.is_starting_up or wakes_machine(claim)):
         return None if claim.is_starting_up else Display(DisplayStatus.STARTING, "it does not respond")
@@ -252,3 +252,8 @@ def _why_off(snapshot: SlotSnapshot) -> str:
     if cordon := find_cordon_obstacle(snapshot.slot, snapshot.group, snapshot.node):
         return f"pods do not wake it, because {cordon.message}"
     return f"its last run failed ({last.reason})" if last and is_failure(last.phase, last.reason) else ""
+
+
+def _is_woken(snapshot: SlotSnapshot) -> bool:
+    """Return whether the slot's status lists a waking request that counts."""
+    return any(entry.wakes and not entry.overruled_by for entry in snapshot.slot.status.requests)

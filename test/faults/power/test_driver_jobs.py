@@ -10,7 +10,7 @@ import pytest
 from virtual.cluster import VirtualCluster
 from virtual.drivers import DriverRun, redfish_slot_spec
 from virtual.queries import is_off_and_idle, job_commands
-from virtual.request_hooks import RequestHook
+from virtual.request_hooks import RequestHook, is_job_creation
 
 from homelab_api import names
 from homelab_api.core import Job, Pod
@@ -219,6 +219,16 @@ def test_requested_probe_runs_without_blocking_startup(redfish_cluster):
     )
     redfish_cluster.run(30)
     assert ProbeRecord.read(redfish_cluster.slot()).request == "2"
+
+
+def test_probe_without_a_pod_is_cancelled_before_a_startup(redfish_cluster):
+    cluster = redfish_cluster
+    cluster.run(30)
+    RequestHook(cluster, is_job_creation, action=cluster.create_claim)
+    request_probe(cluster, "1")
+    cluster.until("ready", lambda: cluster.slot().status.phase == "ready", within=120)
+    assert ProbeRecord.read(cluster.slot()).outcome == "Skipped"
+    assert [job.name for job in cluster.client.list(Job, "lab").items if "probe" in job.name] == []
 
 
 def test_machine_details_show_the_result_of_a_driver_as_a_sentence(redfish_cluster):
