@@ -6,7 +6,7 @@ import asyncssh
 import pytest
 from environments.installers import AUTOSCALER
 from environments.machines import GROUP, set_power_manually
-from environments.pool import CLAIMS, GROUPS, JOBS, RECLAIMS, SLOTS
+from environments.pool import CLAIMS, GROUPS, JOB_PODS, JOBS, RECLAIMS, SLOTS
 from installed.claims import claim_body
 
 from homelab_api import names
@@ -247,9 +247,10 @@ def test_invalid_image_is_reported_early_and_machine_stays_off(pool, cluster, ma
     cluster.until("the claim names the image", lambda: image in str(pool.claims(machine)[0].get("status")))
     assert not pool.claims(machine, "failed"), "reported only after the Job timed out"
     pool.delete_claim(machine)
-    pool.until_off(machine)
-    # If the pod disappears before the operator sees it end, it may have run. One shutdown then follows as a precaution.
-    assert pool.commands(machine) in ([], ["off"])
+    # The claim may stay for a boot window: if its pod disappears before the operator sees it end, it may have run.
+    cluster.until("the Job and its pod are gone", lambda: not cluster.items(JOBS) and not cluster.items(JOB_PODS))
+    assert not machine.is_on()
+    assert pool.commands(machine) == []
 
 
 def test_drain_waits_until_pdb_allows_eviction(pool, installation, cluster, workload, machines):

@@ -20,6 +20,7 @@ GROUPS, SLOTS, CLAIMS, RECLAIMS = (
     for kind in ("groups", "nodes", "nodeclaims", "nodereclaims")
 )
 JOBS = f"/apis/batch/v1/namespaces/{POOLS_NAMESPACE}/jobs"
+JOB_PODS = f"/api/v1/namespaces/{POOLS_NAMESPACE}/pods?labelSelector={names.LABEL_JOB_TYPE}"
 SCHEDULES = f"/apis/{_SCHEDULE_API}/namespaces/{POOLS_NAMESPACE}/scheduledmachines"
 SECRETS = f"/api/v1/namespaces/{POOLS_NAMESPACE}/secrets"
 _OPERATOR_CONFIG_MAPS = f"/api/v1/namespaces/{names.DEFAULT_NAMESPACE}/configmaps"
