@@ -213,6 +213,18 @@ def test_machine_that_keeps_running_in_a_power_cut_is_a_violation(home):
     assert home.broken == {Rule.DRAINED_BATTERY}
 
 
+def test_machine_that_keeps_restarting_may_run_on_battery_only_for_a_while(home):
+    node = home.add()
+    home.cut_power()
+    home.run(300)
+    node.shutdown_times += [home.now - 200, home.now - 60]
+    node.booted_at = home.now
+    home.run(800)
+    assert Rule.DRAINED_BATTERY not in home.broken
+    home.run(200)
+    assert Rule.DRAINED_BATTERY in home.broken
+
+
 # Availability
 
 

@@ -86,6 +86,11 @@ def shut_down(scenario):
     return scenario.job("m-shutdown-1", "shutdown", owner="c").unsuspend("m-shutdown-1").command("off", "m-shutdown-1")
 
 
+def second_power_off(*, after):
+    scenario = booted().put("slot", "m", spec={"power": {"ipmi": {"hardAfterSeconds": 200}}})
+    return shut_down(scenario).wait(after).command("off", "m-shutdown-1")
+
+
 def shutdowns(count):
     """Return a scenario with `count` shutdown Jobs within a few seconds."""
     scenario = HistoryBuilder()
@@ -170,6 +175,7 @@ VIOLATIONS = {
         lambda: booted().job("a", "shutdown").job("b", "shutdown").unsuspend("a").unsuspend("b"),
     ),
     "S2 one Job asks twice": (OneOperationAtATime, lambda: shut_down(booted()).command("off", "m-shutdown-1")),
+    "S2 hard power-off too early": (OneOperationAtATime, lambda: second_power_off(after=100)),
     "S2 one claim asks twice": (
         OneOperationAtATime,
         lambda: booted().job("c-startup-2", "startup", owner="c").unsuspend("c-startup-2").command("on", "c-startup-2"),
@@ -462,6 +468,7 @@ VIOLATIONS = {
 VALID_SCENARIOS = {
     "S1": (NoPowerOffWhileClaimed, lambda: shut_down(delete_claim(booted()))),
     "S2": (OneOperationAtATime, lambda: shut_down(booted())),
+    "S2 hard power-off": (OneOperationAtATime, lambda: second_power_off(after=200)),
     "S3 silent": (CompletedWhenOff, lambda: complete(goes_silent(with_node()))),
     "S3 after the boot window": (CompletedWhenOff, lambda: complete(booted().wait(730))),
     "S3 failed boot": (CompletedWhenOff, lambda: booted().claim("c", "failed")),

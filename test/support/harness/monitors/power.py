@@ -95,7 +95,7 @@ class OneOperationAtATime(Monitor):
     guarantee = "S2"
 
     def __init__(self) -> None:
-        self._sent: Counter[tuple[str, str, str]] = Counter()
+        self._sent: dict[tuple[str, str, str], list[PowerCommand]] = defaultdict(list)
         self._power_ons_by_claim: Counter[str] = Counter()
         self._last_commands: dict[str, list[tuple[str, str]]] = defaultdict(list)
 
@@ -121,14 +121,22 @@ class OneOperationAtATime(Monitor):
             return
         # A schedule can reuse the name of a deleted claim, and so of its Job.
         claim = owner_uid(state.known_jobs[entry.sender]) if entry.sender in state.known_jobs else ""
-        self._sent[entry.sender, claim, entry.command] += 1
-        may_escalate = entry.command == "off" and "hardAfterSeconds" in str(state.objects.get(("slot", entry.machine)))
-        if self._sent[entry.sender, claim, entry.command] > (2 if may_escalate else 1):
+        (sent := self._sent[entry.sender, claim, entry.command]).append(entry)
+        if len(sent) > 1 and not _is_hard_power_off(sent, state):
             yield f"Job {entry.sender} sent {entry.command} to {entry.machine} more than once"
         if entry.command == "on" and claim:
             self._power_ons_by_claim[claim] += 1
             if self._power_ons_by_claim[claim] > 1:
                 yield f"claim {claim} powered {entry.machine} on more than once"
+
+
+def _is_hard_power_off(sent: list[PowerCommand], state: ReplayState) -> bool:
+    """Return whether a Job's second power-off follows its first one after the slot's `hardAfterSeconds`."""
+    first, last = sent[0], sent[-1]
+    power = state.objects.get(("slot", last.machine), {}).get("spec", {}).get("power", {})
+    delays = [device.get("hardAfterSeconds") for device in power.values() if isinstance(device, dict)]
+    is_due = any(delay and last.at - first.at >= timedelta(seconds=delay) - REACTION_TIME for delay in delays)
+    return len(sent) == 2 and last.command == "off" and is_due
 
 
 class WakesOnlyWhileClaimed(Monitor):

@@ -184,10 +184,17 @@ class LostWorkJudge:
         return self._can_shut_down() and not (self._is_needed_by_others() or self._keeps_restarting())
 
     def _keeps_restarting(self) -> bool:
-        """Return whether it is up after two shutdowns in half an hour, the last of them in this power cut."""
-        times = self._computer.shutdown_times[-2:]
-        is_in_power_cut = bool(times) and self._world.now - times[-1] <= self._shedding.seconds + REACTION_SECONDS
-        return len(times) == 2 and times[1] - times[0] < 1800 and is_in_power_cut
+        """Return whether it has recently booted after two shutdowns in half an hour, the last one in this power cut.
+
+        The time that it may stay on begins at ten minutes, and doubles with each restart.
+        """
+        computer, now = self._computer, self._world.now
+        if len(computer.shutdown_times) < 2:
+            return False
+        first, last = computer.shutdown_times[-2:]
+        is_in_power_cut = now - last <= self._shedding.seconds + REACTION_SECONDS
+        is_recent = now - computer.booted_at < max(600, 2 * (last - first))
+        return last - first < 1800 and is_in_power_cut and is_recent
 
     def _can_shut_down(self) -> bool:
         computer = self._computer
