@@ -82,7 +82,7 @@ def test_edited_example_can_be_powered_on_afterwards_and_its_addresses_receive_n
             '02:51"': f'02:51", broadcast: {host}, port: {udp.getsockname()[1]}',
             "restic cat config": f"touch {trace}; restic cat config",
             "name: nas\n": "name: attic\n",
-            "idleTimeout: 10m": "idleTimeout: 1m",
+            "idleTimeout: 10m": "idleTimeout: 4m",
         }
         edit_example(tmp_path, "nas", changes)
         with demo_with_keep("--example=nas", f"--data-dir={directory}", cwd=tmp_path) as text:
@@ -91,7 +91,7 @@ def test_edited_example_can_be_powered_on_afterwards_and_its_addresses_receive_n
         contacted, _, _ = select.select([tcp, udp], [], [], 0)
 
     assert power_commands(text) == [("attic", "on"), ("attic", "off")]
-    assert "idle timeout of 1m" in text
+    assert "idle timeout of 4m" in text
     assert on.returncode == 0, on.stdout + on.stderr
     assert (directory / "power-ledger.jsonl").read_text().count('"command": "on"') == 2
     assert doctor.returncode == 0, doctor.stdout + doctor.stderr

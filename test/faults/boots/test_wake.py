@@ -45,6 +45,18 @@ def test_machine_that_went_off_seconds_before_wake_is_woken(cluster):
     cluster.until("a second boot", lambda: job_commands(cluster) == ["on", "on"], 90, step=5)
 
 
+@pytest.mark.parametrize(("seconds", "commands"), [(5, ["on"]), (70, ["on", "on"])])
+def test_wake_runs_a_startup_script_only_once_the_shutdown_was_noticed(cluster, seconds, commands):
+    cluster.add_machine(boot_seconds=5, stop_seconds=1)
+    run_cli(cluster, "wake m --wait")
+    cluster.run(10)
+    shut_down(cluster)
+    cluster.run(seconds)
+    run_cli(cluster, "wake m")
+    cluster.run(120)
+    assert job_commands(cluster) == commands
+
+
 def test_wake_ends_after_one_boot_window(cluster):
     cluster.add_machine(never_boots=True)
     run_cli(cluster, "wake m")
