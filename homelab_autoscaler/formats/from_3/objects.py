@@ -60,6 +60,7 @@ def _boot(machine: StoredMachine, old: OldBoot, command: OldCommand, now: dateti
         "isReclaimDue": bool(since) and is_outside and old.has_owner,
         "hasGrace": is_outside or old.immediate_restarts > 0,
         "restarts": old.immediate_restarts,
+        "restartedAt": since if old.immediate_restarts else None,
         "wasShed": _was_shed(machine),
         "command": new_command or None,
         "startup": _startup(old, command),

@@ -37,8 +37,10 @@ def restarted_waits(snapshot: SlotSnapshot, settings: Settings) -> dict[str, str
     boot, before = snapshot.boot, replace(snapshot, now=jump.before)
     if jump.skipped_since(boot.kept_since) and holds.kept_until(before):
         boot = replace(boot, kept_since=jump.after)
-    if jump.skipped_since(boot.since) and (holds.grace_until(before) or holds.restart_wait_until(before)):
+    if jump.skipped_since(boot.since) and holds.grace_until(before):
         boot = replace(boot, since=jump.after)
+    if jump.skipped_since(boot.restarted_at) and holds.restart_wait_until(before):
+        boot = replace(boot, restarted_at=jump.after)
     if jump.skipped_since(boot.command.at, within=timedelta(seconds=settings.take_back_wait)):
         boot = replace(boot, command=replace(boot.command, at=jump.after))
     if boot != snapshot.boot:

@@ -38,17 +38,18 @@ def grace_until(snapshot: SlotSnapshot) -> datetime | None:
 
 def restart_wait_until(snapshot: SlotSnapshot) -> datetime | None:
     """Return until when a machine stays on that keeps booting after its shutdowns, or None."""
-    return _end_if_ahead(snapshot, snapshot.boot.since, _restart_wait(snapshot)) if snapshot.boot.has_grace else None
+    boot = snapshot.boot
+    return _end_if_ahead(snapshot, boot.restarted_at, _restart_wait(snapshot)) if boot.has_grace else None
 
 
 def power_cut_restart_wait_until(snapshot: SlotSnapshot) -> datetime | None:
     """Like `restart_wait_until`, for a machine that has restarted during the power cut that sheds its pool."""
-    ups, booted_at = snapshot.group.status.ups if snapshot.group else None, snapshot.boot.since
+    ups, restarted_at = snapshot.group.status.ups if snapshot.group else None, snapshot.boot.restarted_at
     if not snapshot.is_shedding or snapshot.is_forced or ups is None or ups.since is None:
         return None
-    if booted_at is None or booted_at <= ups.since:
+    if restarted_at is None or restarted_at <= ups.since:
         return None
-    return _end_if_ahead(snapshot, booted_at, _restart_wait(snapshot) / _POWER_CUT_DIVISOR)
+    return _end_if_ahead(snapshot, restarted_at, _restart_wait(snapshot) / _POWER_CUT_DIVISOR)
 
 
 def _restart_wait(snapshot: SlotSnapshot) -> timedelta:

@@ -205,6 +205,8 @@ class Boot(RecordWithDefaults):
     """No user has ended the time for which the machine stays on after a boot."""
     restarts: Count = 0
     """How many outside boots in a row have followed within ten minutes of the operator's power-off."""
+    restarted_at: Time | None = None
+    """When the last of those boots was seen. A reboot does not renew this time."""
     was_shed: Flag = False
     """A power cut has interrupted the machine's claim, and the machine has not been up on mains power since."""
     last_request: Text = ""

@@ -193,6 +193,8 @@ def begin_boot(old: Boot, event: NewBoot) -> Boot:
     """Begin a new boot, and decide who has caused it."""
     origin, woken_by = _find_origin(old, event)
     startup, is_outside = old.outstanding_startup(event.at), origin is not Origin.OPERATOR
+    restarts = _count_restarts(old, event) if origin is Origin.OUTSIDE else 0
+    earlier_restart = old.restarted_at if restarts and old.has_grace else None
     return Boot(
         id=event.id,
         since=event.at,
@@ -203,7 +205,8 @@ def begin_boot(old: Boot, event: NewBoot) -> Boot:
         kept_since=event.at if is_outside and not event.has_owner else old.kept_since,
         is_reclaim_due=is_outside and event.has_owner,
         has_grace=True,
-        restarts=_count_restarts(old, event) if origin is Origin.OUTSIDE else 0,
+        restarts=restarts,
+        restarted_at=event.at if restarts > old.restarts else earlier_restart,
         was_shed=old.was_shed,
     )
 

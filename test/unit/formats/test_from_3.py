@@ -59,7 +59,10 @@ CASES = {
         replace(OUTSIDE, has_owner=True, is_reclaim_due=True),
     ),
     "shown only by the device": (stored({"since": timestamp_at(-60), "manual": True}), Boot(State.UP, has_grace=True)),
-    "restarts": (stored(OLD_UP | {"immediateRestarts": 2}), replace(UP, restarts=2, has_grace=True)),
+    "restarts": (
+        stored(OLD_UP | {"immediateRestarts": 2}),
+        replace(UP, restarts=2, restarted_at=UP.since, has_grace=True),
+    ),
     "first startup": (stored(OLD_STARTUP), Boot(State.STARTING, startup=STARTUP)),
     "startup after a shutdown": (
         stored(OLD_UP | OLD_STARTUP, OLD_SENT),

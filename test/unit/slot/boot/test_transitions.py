@@ -276,6 +276,12 @@ def test_only_an_outside_boot_soon_after_the_operators_power_off_is_another_rest
     assert after(first, *history, NewBoot(NOW, "second", **fields)).restarts == restarts
 
 
+def test_reboot_neither_renews_the_wait_after_a_restart_nor_brings_it_back():
+    first, reboot = after(OFF, NewBoot(at(-1500), "first")), (goes_silent(-60), NewBoot(NOW, "second"))
+    assert after(first, *reboot).restarted_at == at(-1500)
+    assert after(first, HoldsEnd(at(-100)), *reboot).restarted_at is None
+
+
 @pytest.mark.parametrize("earlier", [Outcome.UNKNOWN, Outcome.SENT, Outcome.ALREADY_OFF])
 def test_not_sent_never_replaces_an_earlier_outcome(earlier):
     command = after(UP, ShutdownEnds(at(-30), earlier), ShutdownEnds(NOW, Outcome.NOT_SENT, "refused")).command
