@@ -189,12 +189,6 @@ def has_booted_after(status: SlotStatus, at: datetime) -> bool:
     return status.last_startup_time is not None and status.last_startup_time > at
 
 
-def has_booted_often(status: SlotStatus, times: int, window: timedelta) -> bool:
-    """Return whether the machine's last boots, `times` in number, lie within `window` of each other."""
-    boots = status.recent_activations[-times:]
-    return len(boots) == times and boots[-1] - boots[0] <= window
-
-
 def _activation_fields(status: SlotStatus, activations: list[datetime]) -> JsonObject:
     fields: JsonObject = {}
     if activations != status.recent_activations:

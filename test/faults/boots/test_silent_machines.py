@@ -63,6 +63,19 @@ def test_pod_runs_after_a_disk_check_of_40_minutes(cluster):
     assert "off" not in job_commands(cluster)
 
 
+@pytest.mark.exhaustive
+def test_startups_during_a_disk_check_do_not_extend_the_next_idle_timeout(cluster):
+    cluster.apply_group(wakeOnDemand={"pods": "All", "idleTimeout": "1m"})
+    cluster.add_machine(slot=BMC | {"nodeCapacity": CAPACITY}, boot_seconds=2400)
+    create_pending_pod(cluster.client, "app")
+    for _ in range(6):
+        run_cli(cluster, "on m --for 1m")  # This ends the pause after three failed boots.
+        cluster.run(400)
+    wait_for_status(cluster, "On", 120)
+    cluster.client.delete(Pod, "app", NAMESPACE)
+    wait_for_power(cluster, "off", 240)
+
+
 def test_person_who_reboots_just_before_the_end_of_on_has_time_to_log_in(cluster):
     cluster.add_machine(slot=BMC | CHECK, boot_seconds=5)
     run_cli(cluster, "on m --for 10m")

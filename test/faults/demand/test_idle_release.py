@@ -5,6 +5,7 @@ from datetime import timedelta
 import orjson
 import pytest
 from virtual.cluster import NAMESPACE
+from virtual.people import shown
 from virtual.request_hooks import RequestHook
 
 from homelab_api import names
@@ -284,6 +285,7 @@ def test_scale_down_disabled_of_a_user_keeps_the_machine(cluster):
     claim = boot(cluster, "m")
     annotate_node(cluster, "true")
     expect_kept(cluster, claim, DISABLED)
+    assert DISABLED in shown(cluster)[1]
     annotate_node(cluster, None)
     cluster.run(5)
     assert requested(cluster) == {}
