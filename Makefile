@@ -173,8 +173,9 @@ help:
 # Suites that test-all and CI run. docs/contributing/testing.md describes them.
 
 SCENARIOS ?= cluster and not kubelet and not exhaustive
-# If this is not empty, the chart and security suites leave out their slower tests.
+# If this is not empty, the chart, security, scheduler and monitoring suites leave out their slower tests.
 SAMPLE := $(CI)
+SAMPLE_FLAGS := $(if $(SAMPLE),--suite=short)
 
 TOOLS := servers real-server chosen-server helm chromium prometheus
 
@@ -213,7 +214,7 @@ test-partners: servers
 
 REAL := $(abspath $(VENV))/control-plane
 HELM := $(abspath $(VENV))/helm
-CHART_TESTS := PATH="$(HELM)/bin:$$PATH" $(BIN)/python -m pytest -m chart
+CHART_TESTS := PATH="$(HELM)/bin:$$PATH" $(BIN)/python -m pytest -m 'chart$(if $(SAMPLE), and not exhaustive)'
 
 .PHONY: real-server
 real-server: $(TEST_ENV)
@@ -230,8 +231,7 @@ test-chart: real-server helm $(INSTALLED)-chart
 	@command -v lua5.1 >/dev/null || $(call apt,lua5.1)
 	@env -u KUBEBUILDER_ASSETS $(CHART_TESTS) test/chart \
 		-k 'not $(if $(SAMPLE),test_a_release,test_a_release_adopts) and not test_health_checks'
-	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(CHART_TESTS) test/chart -k 'test_a_release or test_health_checks' \
-		$(if $(SAMPLE),-m 'chart and not exhaustive')
+	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(CHART_TESTS) test/chart -k 'test_a_release or test_health_checks'
 
 # Upgrade from each earlier release with Helm (needs micromamba and the full Git history).
 # With RECORD=FORMAT, write the objects that the release with this format stores to test/upgrade/stored/ instead.
@@ -253,13 +253,12 @@ test-argocd: real-server
 # Test what each actor of the threat model can do, on a real API server (needs root and micromamba).
 .PHONY: test-security
 test-security: real-server servers chromium
-	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(BIN)/python -m pytest -m security test/security \
-		$(if $(SAMPLE),--suite=short) $(ARGS)
+	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(BIN)/python -m pytest -m security test/security $(SAMPLE_FLAGS) $(ARGS)
 
 # Compare the fit check with a real kube-scheduler (FIT_CASES=3000 for more; needs micromamba).
 .PHONY: test-scheduler
 test-scheduler: real-server
-	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(BIN)/python -m pytest -m scheduler test/scheduler $(ARGS)
+	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(BIN)/python -m pytest -m scheduler test/scheduler $(SAMPLE_FLAGS) $(ARGS)
 
 .PHONY: chromium
 chromium: $(TEST_ENV) $(INSTALLED)-browser
@@ -279,7 +278,7 @@ prometheus: $(TEST_ENV)
 # Test the metrics, dashboard and alerts (installs Prometheus and Alertmanager).
 .PHONY: test-monitoring
 test-monitoring: prometheus
-	@$(BIN)/python -m pytest -m monitoring test/monitoring
+	@$(BIN)/python -m pytest -m monitoring test/monitoring $(SAMPLE_FLAGS)
 
 # A real API server rejects a CRD whose validation rules are too expensive, but the sandbox does not estimate their
 # cost. The default is the oldest supported version, which has the fewest features and the highest cost estimates.

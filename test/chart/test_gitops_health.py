@@ -77,6 +77,7 @@ def names_of(objects):
     return {obj["metadata"]["name"] for obj in objects}
 
 
+@pytest.mark.exhaustive
 def test_health_checks_tell_healthy_progressing_and_broken_objects_apart(tmp_path):
     closed = {"daysOfWeek": ["mon-sun"], "hoursOfDay": [str((datetime.now(UTC).hour + 12) % 24)]}
     idle = [

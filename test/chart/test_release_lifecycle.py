@@ -172,6 +172,7 @@ def test_a_release_powers_machines_rolls_back_and_blocks_unsafe_uninstall(helm, 
         assert world.client.get(Group, "pool", POOLS_NAMESPACE)
 
 
+@pytest.mark.exhaustive
 def test_documented_migration_from_kustomize_keeps_existing_objects(world, tmp_path):
     """Uses the `helm` binary, because the SDK has no option to take ownership."""
     world.kubectl("apply", "-k", str(ROOT / "config/default"))

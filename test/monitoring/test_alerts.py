@@ -214,6 +214,7 @@ def requested_machine_does_not_respond(cluster):
     cluster.create_manual_claim("on")
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("name", "cause_failure"),
     [

@@ -111,7 +111,7 @@ def test_cancelled_startup_counts_as_interrupted(cluster, metrics):
     assert metrics["boot_duration_seconds_count"] == metrics["slot_failed_boot_attempts"] == {}
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_timed_out_drain_counts_once_despite_repeated_shutdown_failures(cluster, metrics):
     cluster.set_power_script("off", "m", commands_sent=0, code=1)
     start_blocked_drain(cluster)

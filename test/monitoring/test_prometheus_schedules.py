@@ -143,6 +143,7 @@ def test_query_fails_without_ca_or_password_and_recovers_when_the_file_appears(s
     assert read(incomplete, "1") == 1
 
 
+@pytest.mark.exhaustive
 @pytest.mark.any_control_plane
 def test_machine_follows_the_metric_while_another_server_hangs(server, exporter, tmp_path):
     spec = {"query": "watts", "activeWhen": "Above", "threshold": "500", "hysteresis": "100", "interval": "1s"}

@@ -145,6 +145,7 @@ async def verdicts(api, scheduler, cases):
             ]
 
 
+@pytest.mark.matrix
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("start", range(0, len(SEEDS), BATCH_SIZE))
 @pytest.mark.parametrize("generator", [Case, TopologyCase])

@@ -86,6 +86,7 @@ async def place(api, scheduler, body):
     return pod["spec"].get("nodeName")
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("taints", TAINTS)
 def test_kube_scheduler_chooses_one_of_the_simulated_best_nodes(taints, tmp_path):
     assets, rng = Path(os.environ["KUBEBUILDER_ASSETS"]), random.Random(taints)

@@ -34,6 +34,7 @@ def webhook_ca(cluster):
     return base64.b64decode(cluster.kubectl("get", "validatingwebhookconfiguration", MANAGER, "-o", path).stdout)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("operator")
 def test_old_certificates_are_not_trusted_after_the_documented_rotation(cluster):
     old_client, old_webhook_ca = client_secret(cluster), webhook_ca(cluster)

@@ -83,6 +83,7 @@ def operator_stopped(cluster):
     cluster.start_operator()
 
 
+@pytest.mark.matrix
 @pytest.mark.usefixtures("operator")
 @pytest.mark.parametrize("is_down", [False, True], ids=["running", "down"])
 def test_modes_and_freeze_survive_a_prune_and_a_forced_replace(cluster, pool, admin, is_down):

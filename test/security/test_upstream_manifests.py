@@ -29,6 +29,7 @@ def author(cluster):
     return cluster.actor("upstream-user", "homelab-autoscaler-admin").client
 
 
+@pytest.mark.exhaustive
 def test_upstream_manifests_boot_a_machine_and_power_it_off(cluster, pool, author):
     cluster.add_hardware(NAME)
     cluster.client.create_json(ConfigMap, {"metadata": {"name": NAME}}, pool.namespace)

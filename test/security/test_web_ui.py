@@ -321,6 +321,7 @@ def open_signed_in(chromium, site, name, device):
         yield page
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("device", ["phone", "desktop"])
 def test_browser_boots_a_machine_in_two_clicks_and_a_foreign_page_cannot(chromium, site, device):
     machine = site.add_machine(device)

@@ -230,6 +230,7 @@ def clusters(cluster, components):
         yield TwoClusters(cluster, workload, relay, capi.kinds)
 
 
+@pytest.mark.exhaustive
 def test_machine_follows_its_window_through_an_outage_a_rotation_and_a_reclaim(cluster, clusters):
     management, workload = clusters.management, clusters.workload
     bystander = cluster.run_pod(cluster.tenant("bystander"), NAME, "work")

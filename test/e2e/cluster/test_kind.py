@@ -72,6 +72,7 @@ def test_missing_container_engine_exits_69_with_one_line(host):
     )
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(("fails", "code"), [("", 0), ("make test-cluster *", 1)])
 def test_cluster_is_created_and_deleted_whether_scenarios_pass_or_fail(host, fails, code):
     done = run(host, "-k", "drain or cut", fails=fails)
@@ -94,6 +95,7 @@ def test_cluster_is_created_and_deleted_whether_scenarios_pass_or_fail(host, fai
         assert f"image.tar {environment.image}\nkind load" in calls
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("argument", ["--shell", "--collect-only"])
 def test_run_without_scenarios_is_not_recorded_as_passed(host, monkeypatch, argument):
     monkeypatch.setenv("SHELL", "true")

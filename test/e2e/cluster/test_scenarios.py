@@ -93,6 +93,7 @@ def test_cordoned_node_survives_adoption(pool, installation, cluster, workload, 
     installation.doctor()
 
 
+@pytest.mark.exhaustive
 def test_workstation_stays_on_when_its_owner_powers_it_on_directly_after_a_shutdown(
     pool, installation, cluster, machines
 ):

@@ -150,6 +150,7 @@ def test_auto_ends_on_after_a_failed_boot(cluster):
     assert (requested(cluster), cluster.power()) == ({}, "off")
 
 
+@pytest.mark.matrix
 @pytest.mark.slow
 @pytest.mark.parametrize("is_restored", [False, True])
 def test_auto_ends_on_during_or_after_a_power_cut(cluster, is_restored):

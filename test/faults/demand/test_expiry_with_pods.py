@@ -56,6 +56,7 @@ def assert_stays_on_until_its_pod_ends(cluster, commands=("on",)):
     cluster.until("off", lambda: cluster.power() == "off", within=180, step=5)
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("taints", [(), (STARTING,)], ids=["usable", "unusable"])
 def test_booting_claim_that_expires_during_an_operator_outage_evicts_no_pod(cluster, taints):
     boot_for_three_minutes(cluster)

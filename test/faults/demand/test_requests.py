@@ -70,6 +70,7 @@ def test_pod_waits_for_the_shutdown_and_without_a_device_for_the_heartbeat(clust
     assert (cluster.commands("a"), cluster.commands("b")) == (["on", "off", "on"], [])
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("node_objects", "behaviour"),
     [
@@ -200,7 +201,7 @@ def give_up_during_the_boot(cluster):
     cluster.client.delete(Pod, "p", NAMESPACE, grace_period=0)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_deleted_pods_back_off_after_five_boots_and_the_event_names_the_cooldown(cluster):
     add_pool(cluster)
     for boots in range(1, 6):

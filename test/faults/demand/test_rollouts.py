@@ -40,7 +40,7 @@ def create_replica_set(cluster, name="app", **spec):
     run_sync(cluster.plane.server.local().create(resources.path(REPLICA_SETS, NAMESPACE), body))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_upgrade_wakes_all_machines_and_releases_none_before_the_timeout_of_helm(cluster):
     agent = sleeping_pool(cluster, "ab", graceful=True)
     cluster.apply_group(maxSize=1)
@@ -58,7 +58,7 @@ def test_upgrade_wakes_all_machines_and_releases_none_before_the_timeout_of_helm
     assert warnings(cluster) == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_machines_are_released_together_although_one_becomes_ready_later(cluster):
     agent = sleeping_pool(cluster, "ab", graceful=True)
     cluster.set_taints({"key": "example.com/starting", "effect": "NoSchedule"}, machine="b")
@@ -129,7 +129,7 @@ def test_version_that_never_becomes_ready_keeps_the_machine_on_once_for_15_minut
         assert "WakeOnDemandNotReady" in cluster.reasons("m")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_rollout_that_begins_in_the_second_in_which_a_deleted_claim_ends_wakes_the_machine(cluster):
     cluster.run(0.2)
     cluster.restart()

@@ -70,6 +70,7 @@ def test_running_nas_is_adopted_like_a_node_and_stays_on(cluster):
     wait_until_off(cluster, within=120)
 
 
+@pytest.mark.exhaustive
 def test_auto_leaves_the_nas_on_until_its_script_ends(cluster):
     cluster.add_standalone_machine(**FAST)
     modes.set_on(user(cluster), cluster.slot(), None)
@@ -202,6 +203,7 @@ def test_adoption_does_not_wake_a_machine_that_a_user_has_shut_down(cluster):
     assert (cluster.power(), cluster.commands().count("on")) == ("off", 0)
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("is_node", [True, False])
 def test_adoption_wakes_its_machine_once_after_a_power_cut(cluster, is_node):
     add_adopted_machine(cluster, is_node=is_node, ups={**UPS_SPEC, "resumeAfter": "2m"})

@@ -265,7 +265,7 @@ def test_swapped_node_names_are_accepted_after_both_identities_are_cleared(clust
         assert RememberedNode.annotation in cluster.slot(name).metadata.annotations
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_wrong_machine_is_reported_once_its_old_node_becomes_unknown(cluster):
     add_two_machines(cluster)
     first = cluster.claim_and_wait_until_ready("a")

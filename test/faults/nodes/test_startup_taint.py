@@ -139,6 +139,7 @@ def test_startup_succeeds_if_the_taint_is_denied(cluster):
     assert (node_of_pod_after(cluster, 5), cluster.slot().status.phase) == ("node-m", "ready")
 
 
+@pytest.mark.matrix
 @pytest.mark.slow
 @pytest.mark.parametrize("is_stalled", [False, True], ids=["node memory controller", "gate"])
 def test_taint_precedes_remembered_label_even_after_a_server_error(cluster, is_stalled):
@@ -153,6 +154,7 @@ def test_taint_precedes_remembered_label_even_after_a_server_error(cluster, is_s
         assert node_of_pod_after(cluster, 3) == "node-m"
 
 
+@pytest.mark.matrix
 @pytest.mark.slow
 @pytest.mark.parametrize("is_stalled", [False, True], ids=["node memory controller", "gate"])
 def test_taint_is_added_if_a_remembered_label_is_denied(cluster, is_stalled):

@@ -35,7 +35,7 @@ def test_kill_in_a_feature_gives_same_result_as_clean_run(feature):
     assert failures([first(plans.kills({name: clean}))], clean) == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.any_control_plane
 def test_faults_in_real_time_give_same_result_as_clean_run():
     name = "reclaimed_while_ready"

@@ -195,8 +195,7 @@ def test_idle_answers_must_be_consecutive(cluster, use, between):
     wait_until_off(cluster, within=320)
 
 
-@pytest.mark.slow
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @each_method
 def test_use_that_begins_during_the_drain_stops_the_power_off(cluster, use, slot):
     claim = boot(cluster, slot, Call.MANUAL, wakeOnDemand=None, drain={"timeout": "5m", "onTimeout": "Force"})
@@ -463,8 +462,7 @@ def test_machine_that_is_disconnected_in_use_gets_no_power_off_even_after_a_fail
     assert cluster.slot().status.display_status == "Problem"
 
 
-@pytest.mark.slow
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("cause", [idle_timeout, unclaim, power_button, delete_claim])
 @pytest.mark.parametrize("absence", ["suspend", "outage", "outage with a failed wake"])
 def test_machine_in_use_rejoins_the_cluster_without_a_reboot(cluster, use, cause, absence):
@@ -535,8 +533,7 @@ def power_test(cluster, confirm):
     PowerCycleRunner(cluster.client, clock, cluster.settings, cluster.slot()).run(confirmed=True, confirm=confirm)
 
 
-@pytest.mark.slow
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @each_method
 def test_power_test_ends_the_logins_that_its_confirmation_names(cluster, use, slot):
     use.login = "alice is logged in"

@@ -57,6 +57,7 @@ def test_node_that_registers_during_its_shutdown_job_is_cordoned_although_it_is_
     assert not cluster.get(Pod, "work").spec.node_name
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("manual", [{}, {"keepFor": "1h"}], ids=["the Job finishes", "the Job is stopped"])
 def test_manual_boot_that_the_shutdown_job_may_have_reached_gets_no_pods(cluster, manual):
     cluster.apply_group(template={"capacity": CAPACITY}, wakeOnDemand={}, manualPowerOn=manual)

@@ -92,6 +92,7 @@ def boot_together(cluster, machines):
     return started
 
 
+@pytest.mark.matrix
 @pytest.mark.slow
 @pytest.mark.parametrize("circuit", [None, {"name": "desk", "maxBooting": 2}], ids=["no circuit", "earlier circuit"])
 def test_pool_with_boot_spacing_boots_one_machine_at_a_time_until_its_slots_get_a_circuit(cluster, circuit):

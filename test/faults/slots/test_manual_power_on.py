@@ -121,8 +121,7 @@ def test_waiting_claim_never_powers_machine_on(pool):
     assert job_commands(pool).count("on") == 1
 
 
-@pytest.mark.slow
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("boot_seconds", [3, 300])
 def test_machine_that_returns_after_two_shutdowns_stays_on_until_it_is_set_to_off(pool, boot_seconds):
     pool.apply_group(manualPowerOn={"keepFor": "1m"})

@@ -71,6 +71,7 @@ def test_power_cut_stops_nas_with_open_file_after_its_dependent(cluster):
     assert cluster.power("worker") == "off"
 
 
+@pytest.mark.matrix
 @CAUSES
 @SHUTDOWNS
 def test_forced_shutdown_waits_for_guest_without_slot(cluster, cause, shutdown):
@@ -130,7 +131,7 @@ def test_check_that_never_answers_delays_forced_shutdown_only_on_a_host(cluster,
     expect_no_power_off(cluster) if is_host else expect_power_off(cluster, within=36)
 
 
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("fault", [{"output": FAILURE}, {"is_connected": False}, {"hangs": True}], ids=str)
 def test_reported_guest_outlasts_failed_checks_a_claim_and_a_restart(cluster, fault):
     claim = start(cluster)

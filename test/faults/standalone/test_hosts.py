@@ -86,8 +86,7 @@ def wait_for_pod(cluster, node):
     wait(cluster, lambda: cluster.get(Pod, "p").spec.node_name == node, within=1500)
 
 
-@pytest.mark.slow
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @BOTH_KINDS
 def test_host_boots_first_and_stops_last_on_the_same_circuit(cluster, kind):
     circuit = {"circuit": {"name": "rack", "maxBooting": 1}}
@@ -127,7 +126,7 @@ def test_guest_waits_for_readiness_probe_of_its_host(cluster):
     wait(cluster, lambda: cluster.phase(claim) == "ready", within=120)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_guest_starts_once_its_host_responds_despite_the_attempt_limit(cluster):
     cluster.apply_group(wakeOnDemand=ON_DEMAND)
     cluster.prober.silent.add("host")
@@ -274,6 +273,7 @@ def test_idle_host_stays_on_for_a_running_dependent_whose_slot_was_deleted(clust
     cluster.until("the host is off", lambda: cluster.power("host") == "off", step=5)
 
 
+@pytest.mark.matrix
 @pytest.mark.slow
 @pytest.mark.parametrize(("booting", "commands"), [("host", ["on", "off"]), ("m", ["on"])])
 def test_deleted_dependent_keeps_its_host_on_only_if_its_boot_has_begun(cluster, booting, commands):
@@ -289,7 +289,7 @@ def test_deleted_dependent_keeps_its_host_on_only_if_its_boot_has_begun(cluster,
     assert cluster.commands("host")[2:] == commands
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_host_powers_off_if_its_dependent_was_off_when_that_slot_was_deleted(cluster):
     add_host(cluster)
     add_guest(cluster)

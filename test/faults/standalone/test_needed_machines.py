@@ -176,7 +176,7 @@ def test_machine_stays_on_while_pods_are_unknown(cluster):
     cluster.until("off", lambda: cluster.power() == "off", within=90)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_nas_boots_with_the_node_and_goes_last_in_power_cut(cluster):
     cluster.apply_group(ups=UPS_SPEC)
     add_worker(cluster, boot_seconds=200, stop_seconds=30)

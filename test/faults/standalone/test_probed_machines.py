@@ -106,6 +106,7 @@ def test_boot_timeout_causes_no_power_off(cluster, fault, minutes):
     wait_until_ready(cluster)
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("minutes", [None, 120])
 def test_claimed_machine_outlasts_network_outage(cluster, minutes):
     cluster.add_standalone_machine()
@@ -132,6 +133,7 @@ def test_machine_that_falls_asleep_is_woken_until_its_claim_expires(cluster):
     assert (cluster.commands().count("on"), cluster.power()) == (2, "off")
 
 
+@pytest.mark.exhaustive
 def test_failed_claim_is_followed_by_no_other_after_its_request_has_expired(cluster):
     cluster.add_standalone_machine(never_boots=True)
     claim_for(cluster, 20)
@@ -155,6 +157,7 @@ def test_few_failed_attempts_change_nothing(cluster):
     assert cluster.slot().status.probe == before
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(("pool", "minutes"), [({}, 10), ({"manualPowerOn": {"keepFor": "20m"}}, 20)])
 def test_person_has_time_to_use_machine_after_pressing_its_button(cluster, pool, minutes):
     cluster.apply_group(**pool)
@@ -211,6 +214,7 @@ def test_startup_waits_for_slow_shutdown(cluster):
     assert cluster.commands() == ["on", "off", "on"]
 
 
+@pytest.mark.exhaustive
 def test_magic_packets_end_when_the_probe_succeeds():
     with VirtualCluster() as cluster, network_card(cluster, "m") as card:
         card.drops_probes, cluster.prober.addresses["m"] = True, "127.0.0.9"
@@ -244,6 +248,7 @@ def test_relay_is_cycled_only_after_the_operators_own_shutdown(cluster):
     assert keeps_relay_on(cluster)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("first_attempt", ["expires", "fails"])
 def test_relay_is_still_cycled_after_an_attempt_that_started_nothing(cluster, first_attempt):
     cluster.add_standalone_machine(slot=WITH_PLUG)

@@ -226,6 +226,7 @@ STATES = {
 IN_CI = {"ready", "released while silent", "no check", "wake-only"}
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     "state",
     [pytest.param(state, marks=pytest.mark.slow if state in IN_CI else pytest.mark.exhaustive) for state in STATES],

@@ -88,6 +88,7 @@ def test_pod_on_a_node_that_was_never_usable_postpones_no_timeout(cluster):
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=260, step=5)
 
 
+@pytest.mark.matrix
 @pytest.mark.slow
 @pytest.mark.parametrize(("pod", "seconds"), [({}, 600), (TOLERANT_TASK, PAST_ALL_TIMEOUTS)], ids=["service", "task"])
 def test_taint_and_heartbeat_loss_after_the_deadline_evict_no_pod(cluster, pod, seconds):

@@ -462,7 +462,7 @@ def test_interrupted_boot_is_repeated_only_while_a_pod_waits(cluster):
     assert [claim.slot_name for claim in cluster.claims()] == [name]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_switch_outage_runs_one_job_at_a_time_for_each_machine_and_powers_nothing_off(cluster, card):
     machines = "mno"
     for index, name in enumerate(machines):
@@ -556,6 +556,7 @@ def test_custom_startup_keeps_running_after_the_boot_unless_it_is_forbidden(clus
     assert not wake_jobs(cluster)
 
 
+@pytest.mark.matrix
 @pytest.mark.slow
 @pytest.mark.usefixtures("card")
 @pytest.mark.parametrize("has_device", [True, False])

@@ -178,6 +178,7 @@ def test_connection_fails_only_if_a_message_stays_unacknowledged(broker, home, t
                 connection.raise_if_failed()
 
 
+@pytest.mark.exhaustive
 def test_entities_follow_slots_and_pools_also_across_a_restart(lab, home, start_bridge):
     client, namespace = lab.pool.client, lab.pool.namespace
     names = ["a.b", "a-b", "a.b.state", "x" * 63]
@@ -205,6 +206,7 @@ def test_entities_follow_slots_and_pools_also_across_a_restart(lab, home, start_
     home.until(lambda: home.devices().keys() == {lab.machine, "other"} and len(home.retained) == 6)
 
 
+@pytest.mark.exhaustive
 def test_switches_that_are_no_longer_offered_are_removed_and_ignored(lab, home, start_bridge):
     bridge = start_bridge()
     home.until(lambda: home.state(POOL) and home.state(lab.machine))
@@ -258,6 +260,7 @@ def test_upgrade_replaces_old_messages_and_ignores_retained_commands(lab, home, 
     assert lab.pool.client.list(NodeReclaim, lab.pool.namespace).items == []
 
 
+@pytest.mark.exhaustive
 def test_idle_bridge_is_silent_until_home_assistant_or_the_broker_restarts(lab, broker, home, start_bridge):
     port, record = free_port(), lab.world.recorder.open(lab.pool.namespace)
     start_bridge(f"--health-address=127.0.0.1:{port}")

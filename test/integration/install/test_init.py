@@ -38,7 +38,6 @@ def ipmi_flags(bmc):
     return ["--power=ipmi", *(f"--set=ipmi.{name}={value}" for name, value in settings.items())]
 
 
-@pytest.mark.slow
 @pytest.mark.partners
 def test_flags_add_machines_with_different_drivers_and_power_nothing_off(lab):
     mini, server = lab.machine("mini"), lab.machine("server")
@@ -587,8 +586,7 @@ def test_dialogue_adds_a_machine_that_is_only_woken(lab):
     assert "needs a shutdown" in lab.init(node, "--power=wol+none", code=2).stderr
 
 
-@pytest.mark.slow
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("address", "message"),
     [("127.0.81.3:1", "does not respond"), ("192.0.2.251", "--set 'probes.allowed={192.0.2.251}'")],

@@ -52,7 +52,7 @@ def node(lab):
     return name
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_machine_of_the_tutorial_moves_to_backup_and_then_to_gaming_without_a_power_cycle(lab, node):
     def wait_for_node(pool, taint):
         def has_moved():

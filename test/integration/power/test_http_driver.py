@@ -252,6 +252,7 @@ def test_probe_prefers_http_to_a_plug_only_if_it_reports_the_machine_itself(http
     assert (probe({"wakeOnLan": {}}) is not None) == ("status" in http)
 
 
+@pytest.mark.matrix
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("slot", "kind"),

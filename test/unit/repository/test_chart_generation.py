@@ -21,7 +21,7 @@ def test_committed_chart_is_up_to_date():
     assert result.returncode == 0, result.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_check_reports_component_missing_from_chart(tmp_path):
     for folder in ("hack", "config"):
         shutil.copytree(ROOT / folder, tmp_path / folder)
