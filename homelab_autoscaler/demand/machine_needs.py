@@ -171,6 +171,14 @@ class MachineNeeds:
         """Return the pods that keep the machine on now, oldest first."""
         return [self._describe(need) for need in self.of_slot(slot) if need.keeps_on and self.is_current(need)]
 
+    def fix_for_silent_node(self, pod: PodSummary) -> str:
+        """Return how a user can end the pod's mounts if its node has no heartbeat, or "" if it has one."""
+        node = self._view.node_named(pod.state.node_name)
+        if node is None or not node.status_unknown:
+            return ""
+        taint = f"run `kubectl taint node {node.name} {_OUT_OF_SERVICE}:NoExecute`"
+        return f"bring its node {node.name} back. If you have checked that the node is off, you can instead {taint}"
+
     def _may_be_mounted_without_heartbeat(self, need: MachineNeed) -> bool:
         """Return whether the node may only be hung. Containers keep running when a kubelet hangs."""
         node = self._view.node_named(need.pod.state.node_name)
@@ -183,11 +191,7 @@ class MachineNeeds:
 
     def _describe(self, need: MachineNeed) -> BlockingPod:
         reason = "uses a share of the machine" if need.is_from_volume else "names the machine in needs-machines"
-        fix = ""
-        if (node := self._view.node_named(need.pod.state.node_name)) and node.status_unknown:
-            taint = f"run `kubectl taint node {node.name} {_OUT_OF_SERVICE}:NoExecute`"
-            fix = f"bring its node {node.name} back. If you have checked that the node is off, you can instead {taint}"
-        return BlockingPod(need.pod, reason, fix)
+        return BlockingPod(need.pod, reason, self.fix_for_silent_node(need.pod))
 
     @cached_property
     def _pods(self) -> list[PodSummary]:

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, override
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.demand.machine_needs import MachineNeeds
 from homelab_autoscaler.demand.trigger import Trigger
-from homelab_autoscaler.lifecycle.guards.base import Mounts
+from homelab_autoscaler.lifecycle.guards.base import Mount, Mounts
 from homelab_autoscaler.slot.power_cut import find_power_cut
 
 if TYPE_CHECKING:
@@ -13,7 +13,6 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.controllers.demand.workloads import Workloads
     from homelab_autoscaler.demand.cluster import ClusterView
-    from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 
 
 class WatchedMounts(Mounts):
@@ -24,10 +23,11 @@ class WatchedMounts(Mounts):
         self._nodes: dict[str, set[str]] = {}
 
     @override
-    def pods(self, slot: Node, /, *, uncached: bool) -> Sequence[str] | None:
+    def pods(self, slot: Node, /, *, uncached: bool) -> Sequence[Mount] | None:
         """Read the pods from the cache or from the API server."""
-        pods = self._find_pods(slot, uncached=uncached)
-        return None if pods is None else [pod.key for pod in pods]
+        if (needs := self._read_needs(slot, uncached=uncached)) is None:
+            return None
+        return [Mount(pod.key, needs.fix_for_silent_node(pod)) for pod in needs.mounts(slot)]
 
     @override
     def nodes(self, slot: Node, /) -> Sequence[str]:
@@ -36,7 +36,8 @@ class WatchedMounts(Mounts):
         For a node, only current mounts count. Otherwise the nodes of a pool would all wait for each other.
         """
         if slot.spec.probe is None:
-            return sorted({pod.state.node_name for pod in self._find_pods(slot, uncached=False) or ()})
+            needs = self._read_needs(slot, uncached=False)
+            return sorted({pod.state.node_name for pod in needs.mounts(slot)}) if needs else []
         known = self._nodes.get(slot.uid) if self._workloads.find_failure() is None else None
         return sorted(self._workloads.node_names() if known is None else known)
 
@@ -49,11 +50,11 @@ class WatchedMounts(Mounts):
             if slot.spec.probe
         }
 
-    def _find_pods(self, slot: Node, *, uncached: bool) -> list[PodSummary] | None:
+    def _read_needs(self, slot: Node, *, uncached: bool) -> MachineNeeds | None:
         view = self._workloads.uncached_view() if uncached else self._workloads.view()
         if view is None and slot.spec.probe is None:  # A node alone does not start the watches.
             view = self._workloads.listed_mounts(uncached=uncached)
-        return None if view is None else MachineNeeds(view, Trigger()).mounts(slot)
+        return None if view is None else MachineNeeds(view, Trigger())
 
     def _earlier_nodes(self, view: ClusterView, slot: Node) -> Iterable[str]:
         if slot.uid in self._nodes:

@@ -3,7 +3,7 @@
 from dataclasses import dataclass, fields
 from datetime import datetime, timedelta
 from enum import Enum, auto
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import Group, Node, SlotCondition
@@ -90,11 +90,23 @@ class Blocked(Delay):
     effect: Effect
 
 
+class Mount(NamedTuple):
+    """A pod that may have mounted a share.
+
+    Attributes:
+        pod: Its `namespace/name`.
+        fix: How a user can end the mount if the pod's node has no heartbeat, as an imperative, or "".
+    """
+
+    pod: str
+    fix: str
+
+
 class Mounts:
     """What mounts the shares of a machine. This base class finds nothing."""
 
-    def pods(self, _slot: Node, /, *, uncached: bool) -> Sequence[str] | None:  # noqa: ARG002
-        """Return `namespace/name` of the pods, oldest first, or None if they are unknown."""
+    def pods(self, _slot: Node, /, *, uncached: bool) -> Sequence[Mount] | None:  # noqa: ARG002
+        """Return the pods, oldest first, or None if they are unknown."""
         return ()
 
     def nodes(self, _slot: Node, /) -> Sequence[str]:

@@ -102,7 +102,9 @@ def mounted(inputs: GuardInput) -> Delay | None:
         return Delay("MountsUnknown", f"{message} `homelab-autoscaler doctor`{force}", inputs.retry_at)
     if not pods:
         return None
-    return Delay(_MOUNTED, f"the machine stays on while pod {pods[0]} mounts its share{force}", inputs.retry_at)
+    pod, fix = pods[0]
+    advice = f". To end the mount, {fix}" if fix else force
+    return Delay(_MOUNTED, f"the machine stays on while pod {pod} mounts its share{advice}", inputs.retry_at)
 
 
 def _may_have_share(snapshot: SlotSnapshot) -> bool:

@@ -465,6 +465,14 @@ def test_user_can_end_the_mount_of_a_node_that_lost_power(cluster, fix):
 
 
 @pytest.mark.exhaustive
+def test_blocked_shutdown_names_the_silent_node_that_may_still_have_the_mount(cluster):
+    lose_worker(cluster)
+    modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None)
+    cluster.run(30)
+    assert "bring its node node-w back" in cluster.condition(cluster.slot(), "Waiting").message
+
+
+@pytest.mark.exhaustive
 def test_mount_ends_when_the_device_of_its_node_reports_it_off(cluster):
     start_pod_on_worker(cluster)
     bmc = {"startupPodSpec": None, "shutdownPodSpec": None} | redfish_slot_spec("w")

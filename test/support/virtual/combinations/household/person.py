@@ -236,6 +236,11 @@ class Household(Homelab):
         self.cluster.call_in_loop(lambda: computer.power_on(MANUAL_SENDER, boot_seconds))
         return "the person powers it on"
 
+    def bring_node_back(self, computer: Computer) -> str:
+        """Follow the advice in the status of a machine whose share may still be mounted on this node."""
+        advice = f"bring its node node-{computer.name} back"
+        return self.press_button(computer) if any(advice in each.display.text for each in self.machines) else ""
+
     def shut_down(self, computer: Computer) -> str:
         return self._stop(computer, "the person shuts it down")
 

@@ -169,7 +169,7 @@ class HouseholdScenario:
             if cluster.seconds < computer.on_until:
                 household.act(Household.unclaim, computer)
         self._force_off_hung_machines()
-        undo = self._final_actions()
+        undo = [*self._final_actions(), Household.bring_node_back]
         acted_at = cluster.seconds
         limit = acted_at + 2 * _IDLE_SECONDS  # The owner of a PC that restarts by itself returns it again and again.
         while not self.violations and cluster.seconds < limit and not self._has_settled(acted_at):
