@@ -415,21 +415,24 @@ class NoReclaimWithoutPowerButton(GroundTruthMonitor):
             if entry.machine in self._objections and self._objections[entry.machine][0] < entry.at:
                 del self._objections[entry.machine]
         elif entry.kind == "claim" and entry.after:
-            self._on_claim_change(entry)
+            self._on_claim_change(entry, state)
         elif entry.kind == "reclaim" and entry.created:
             if entry.after["spec"].get("source") == "PowerButton" and state.author(entry):
                 yield from self._check_reclaim(entry.name, entry.at, state)
                 self._objections[entry.name] = (entry.at, "it was reclaimed earlier in this boot")
             self._used.add(entry.name)
 
-    def _on_claim_change(self, entry: ObjectChange) -> None:
+    def _on_claim_change(self, entry: ObjectChange, state: ReplayState) -> None:
         claim = entry.after
         self._used.add(slot := claim["spec"]["slotRef"]["name"])
         sources = {claim["spec"]["request"]["call"], *listed_sources(claim)}
         if entry.created and "Adopt" in sources:
             self._objections[slot] = (entry.at, "it was adopted")
         elif (phase(entry.before), phase(claim)) == ("booting", "ready") and "Wake" not in sources:
-            self._objections[slot] = (entry.at, "a claim has started it")
+            commands = (each for each in state.commands if (each.machine, each.result) == (slot, "accepted"))
+            starts = [each for each in commands if each.command == "on"]
+            if not starts or _may_be_operators(starts[-1], state):
+                self._objections[slot] = (entry.at, "a claim has started it")
 
     def _check_reclaim(self, slot: str, at: datetime, state: ReplayState) -> Iterator[str]:
         adopts = (group_of(slot, state) or {}).get("spec", {}).get("adoptRunningMachines", True)
