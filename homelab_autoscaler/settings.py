@@ -168,11 +168,6 @@ class Settings(Constants):
         return max(2 * self.lock_timeout, self.power_off_wait)
 
     @property
-    def power_cycle_window(self) -> timedelta:
-        """The period in which frequent shutdowns extend the idle timeout. Two hours by default."""
-        return timedelta(seconds=2 * self.flapping_window)
-
-    @property
     def boot_budget(self) -> float:
         """The minimum boot window in seconds, which is the sum of all waits in a startup. 730 by default."""
         return (

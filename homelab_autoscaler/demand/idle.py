@@ -56,7 +56,6 @@ from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
 from homelab_autoscaler.slot.node_slots import node_slots
 from homelab_autoscaler.slot.power_test import is_under_test
-from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -286,7 +285,7 @@ def plan_releases(
         if candidate.is_free:
             blockers = chain(
                 blockers,
-                _frequent_cycles(candidate, settings, now),
+                _frequent_boots(candidate, settings, now),
                 _waiting_pods(view, candidate, settings, now) if now >= candidate.due_at else (),
                 _earlier_releases(view, candidate, now) if now >= candidate.due_at else (),
             )
@@ -382,19 +381,19 @@ def _find_blockers(
         yield f"spec.minSize of pool {group.name} is {group.spec.min_size}", None
 
 
-def _frequent_cycles(candidate: Candidate, settings: Settings, now: datetime) -> Iterator[tuple[str, datetime]]:
-    """Extend the idle timeout of a machine that is shut down at least half as often as the flapping limit allows.
+def _frequent_boots(candidate: Candidate, settings: Settings, now: datetime) -> Iterator[tuple[str, datetime]]:
+    """Extend the idle timeout of a machine that boots at least half as often as the flapping limit allows.
 
     This limits the power cycles that pods can cause, whatever their templates and namespaces are. It keeps the machine
     on instead of off, so that one tenant cannot use it to block the others.
     """
-    slot, window = candidate.slot, settings.power_cycle_window
-    booted_at, until = Boot.read(slot).since, candidate.idle_since + timedelta(seconds=settings.shutdown_pause)
-    if booted_at is None or (slot.spec.probe and heartbeat_lost_at(candidate.claim)):
+    count, window = settings.flapping_limit, timedelta(seconds=2 * settings.flapping_window)
+    until = candidate.idle_since + timedelta(seconds=settings.shutdown_pause)
+    if candidate.slot.spec.probe and heartbeat_lost_at(candidate.claim):
         return
-    count = ShutdownProgress.read(slot).count_before(booted_at, window)
-    if count and count + 1 >= settings.flapping_limit and max(now, candidate.due_at) < until:
-        cause = f"it was shut down {count} times in the {format_duration(window)} before this boot"
+    boots = Boot.read(candidate.slot).recent_boots[-count:]
+    if len(boots) == count and boots[-1] - boots[0] <= window and max(now, candidate.due_at) < until:
+        cause = f"it has booted {count} times within {format_duration(window)}"
         yield f"{cause}, so it is not released before {format_time(until)}", until
 
 

@@ -183,6 +183,7 @@ class BootObserver:
             has_no_record=not self._has_record,
             is_shutdown_running=snapshot.has_begun_shutdown_job,
             keeps_command=self._can_command_still_take_effect(evidence),
+            boots_to_keep=self._deps.settings.flapping_limit,
         )
         self.has_served_wake = bool(event.waker) and not event.requester
         return event

@@ -27,7 +27,7 @@ class ShutdownProgress(RecordWithDefaults):
     operator_only = True
 
     recent_shutdown_times: tuple[Time, ...] = ()
-    """When each recent shutdown started, oldest first. Too many of them delay further shutdowns."""
+    """When each recent shutdown started, oldest first. Too many of them pause further shutdowns."""
     attempts: Count = 0
     """Shutdown attempts without a claim since the machine was last off. A claim counts its own in its status."""
     last_attempt_at: Time | None = None
@@ -107,10 +107,6 @@ class ShutdownProgress(RecordWithDefaults):
     def _without_drain(self) -> ShutdownProgress:
         return replace(self.with_drain(None, None), drain_forced_at=None, volume_wait_started_at=None)
 
-    def count_before(self, end: datetime, window: timedelta) -> int:
-        """Return how many shutdowns have started in the window that ends at this time."""
-        return sum(end - window < at <= end for at in self.recent_shutdown_times)
-
     def flapping_until(self, now: datetime, settings: Settings) -> datetime | None:
         """Return until when shutdowns are paused because there were too many, or None.
 
@@ -121,7 +117,8 @@ class ShutdownProgress(RecordWithDefaults):
         past = [at for at in self.recent_shutdown_times if at <= now]
         if not past:
             return None
-        if self.count_before(past[-1], timedelta(seconds=settings.flapping_window)) < settings.flapping_limit:
+        window_start = past[-1] - timedelta(seconds=settings.flapping_window)
+        if sum(at > window_start for at in past) < settings.flapping_limit:
             return None
         until = past[-1] + timedelta(seconds=settings.shutdown_pause)
         return until if now < until else None

@@ -260,8 +260,8 @@ def flapping(inputs: GuardInput) -> Delay | None:
         return None
     window = format_duration(timedelta(seconds=inputs.settings.flapping_window))
     message = (
-        f"the machine was shut down too often ({inputs.settings.flapping_limit} times within {window}), so shutdowns "
-        f"are paused until {format_time(until)}. Check what keeps claiming it or powering it on"
+        f"the machine was shut down too often ({len(record.recent_shutdown_times)} within {window}), so shutdowns are "
+        f"paused until {format_time(until)}. Check what keeps claiming it or powering it on"
     )
     return Delay(
         events.POWER_FLAPPING,

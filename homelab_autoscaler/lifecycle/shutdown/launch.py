@@ -12,6 +12,7 @@ See docs/design/crash-safety.md.
 """
 
 from dataclasses import replace
+from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -269,7 +270,7 @@ def _requeue_if_waiting(ctx: TransitionContext, wait: DrainWait | None) -> None:
 
 def _started_record(ctx: TransitionContext, job_name: str) -> ShutdownProgress:
     """Return the slot's progress record with a new shutdown started for this Job."""
-    window = ctx.deps.settings.power_cycle_window
+    window = timedelta(seconds=ctx.deps.settings.flapping_window)
     record = ctx.snapshot.shutdown_progress.started(ctx.snapshot.now, window, job_name, ctx.claim_uid)
     evicted_once = record.evicted_once if current_drain_start(ctx.snapshot) else ()  # A retry continues the drain.
     return replace(record, evicted_once=evicted_once)

@@ -74,6 +74,7 @@ class NewBoot(Event):
         has_no_record: The machine may have been running for a long time.
         is_shutdown_running: A shutdown Job has started, and its result is not recorded yet.
         keeps_command: The last power-off command can still take effect on this boot.
+        boots_to_keep: The maximum length of `Boot.recent_boots`.
     """
 
     id: str
@@ -83,6 +84,7 @@ class NewBoot(Event):
     has_no_record: bool = False
     is_shutdown_running: bool = False
     keeps_command: bool = False
+    boots_to_keep: int = 1
 
 
 @dataclass(frozen=True)

@@ -41,6 +41,7 @@ from homelab_autoscaler.slot.boot.record import (
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+    from datetime import datetime
 
     from homelab_api.v2alpha1 import Node
 
@@ -207,6 +208,7 @@ def begin_boot(old: Boot, event: NewBoot) -> Boot:
         has_grace=True,
         restarts=restarts,
         restarted_at=event.at if restarts > old.restarts else earlier_restart,
+        recent_boots=_recent_boots(old, event),
         was_shed=old.was_shed,
     )
 
@@ -230,6 +232,11 @@ def _count_restarts(old: Boot, event: NewBoot) -> int:
         return old.restarts + 1 if event.at - command.at <= RESTART_WINDOW else 0
     was_reboot = old.silent_since is None or event.at - old.silent_since <= RESTART_WINDOW
     return old.restarts if was_reboot else 0
+
+
+def _recent_boots(old: Boot, event: NewBoot) -> tuple[datetime, ...]:
+    is_power_cycle = old.since is None or old.command.may_take_effect or event.is_shutdown_running
+    return (*old.recent_boots, event.at)[-event.boots_to_keep :] if is_power_cycle else old.recent_boots
 
 
 def begin_boot_with_command(old: Boot, event: NewBoot) -> Boot:

@@ -171,10 +171,8 @@ def requested(minutes):
 
 
 def booted(times, every):
-    """Return a slot whose last boots each ended with a shutdown after ten minutes, except the current one."""
-    boots = [NOW - timedelta(minutes=90 + every * number) for number in reversed(range(times))]
-    shutdowns = ShutdownProgress(recent_shutdown_times=tuple(at + timedelta(minutes=10) for at in boots[:-1]))
-    return slot("m", annotations=shutdowns.to_annotation() | Boot(since=boots[-1]).to_annotation())
+    boots = tuple(NOW - timedelta(minutes=90 + every * number) for number in reversed(range(times)))
+    return slot("m", annotations=Boot(recent_boots=boots).to_annotation())
 
 
 RELEASED = {
@@ -310,7 +308,7 @@ KEPT = {
     "pod that came back": ([pod(), moved(31)], "came back"),
     "pod that woke this machine after another one's release": ([pod(), moved(35, "off"), requested(30)], "came back"),
     "pod that was moved here and then came back": ([pod(), moved(35, "off"), moved(31), requested(90)], "came back"),
-    "frequent boots": ([booted(6, every=20), claim("m", idle_minutes=29)], "shut down 5 times in the 2h"),
+    "frequent boots": ([booted(6, every=20), claim("m", idle_minutes=29)], "booted 6 times within 2h"),
     "pending pod after the boot": ([pending(), claim("m", ready_minutes=0.5)], "pending pod lab/web"),
     "nominated pod": ([pending("m", cpu="5")], "pending pod lab/web"),
     "cordoned": ([node("m", unschedulable=True)], "node m is cordoned"),

@@ -16,9 +16,9 @@ EVENTS = {
     "display_status_since", "drain_forced_at", "drain_started_at", "due_since", "ended_at", "failed_at", "finished_at",
     "forced_at", "idle_since", "kept_since", "last_attempt_at", "last_failure_at", "last_shutdown_attempt_at",
     "last_shutdown_time", "last_startup_time", "last_transition_time", "power_requested_at", "ready_at",
-    "recent_activations", "recent_shutdown_times", "recorded_at", "refused_at", "requested_at", "reset_at",
-    "restarted_at", "scaled_down_at", "set_at", "silent_since", "since", "started_at", "volume_wait_started_at",
-    "waiting_since",
+    "recent_activations", "recent_boots", "recent_shutdown_times", "recorded_at", "refused_at", "requested_at",
+    "reset_at", "restarted_at", "scaled_down_at", "set_at", "silent_since", "since", "started_at",
+    "volume_wait_started_at", "waiting_since",
 }  # fmt: skip
 
 

@@ -282,6 +282,15 @@ def test_reboot_neither_renews_the_wait_after_a_restart_nor_brings_it_back():
     assert after(first, HoldsEnd(at(-100)), *reboot).restarted_at is None
 
 
+def test_recent_boots_are_those_after_a_power_off_up_to_the_limit():
+    boot = after(OFF, NewBoot(at(-900), "first"))
+    boot = after(boot, goes_silent(-800), NewBoot(at(-700), "reboot", boots_to_keep=2))
+    assert boot.recent_boots == (at(-900),)
+    for second in (-500, -300):
+        boot = after(boot, *power_off(second - 100), NewBoot(at(second), str(second), boots_to_keep=2))
+    assert boot.recent_boots == (at(-500), at(-300))
+
+
 @pytest.mark.parametrize("earlier", [Outcome.UNKNOWN, Outcome.SENT, Outcome.ALREADY_OFF])
 def test_not_sent_never_replaces_an_earlier_outcome(earlier):
     command = after(UP, ShutdownEnds(at(-30), earlier), ShutdownEnds(NOW, Outcome.NOT_SENT, "refused")).command
