@@ -197,8 +197,8 @@ class HouseholdScenario:
         household, now = self.household, self._cluster.seconds
         if now < max(acted_at, household.world.operator_since) + _QUIET_SECONDS:
             return False
-        if now >= acted_at + _IDLE_SECONDS:
-            return True
+        if now >= acted_at + _IDLE_SECONDS:  # A claim that has just ended is not stuck.
+            return all(not each.drivers and now >= each.changed_at + _QUIET_SECONDS for each in household.machines)
         return all(self._is_as_wanted(demand) for demand in household.demands.values())
 
     def _is_as_wanted(self, demand: Demand) -> bool:
