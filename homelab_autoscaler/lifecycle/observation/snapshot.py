@@ -187,8 +187,8 @@ class SlotSnapshot(SlotObjects):
         claim, progress, since = self.owning_claim, self.shutdown_progress, self.boot.since
         if claim is None or progress.claim_uid != claim.uid or progress.ended_at is None or since is None:
             return False
-        deleted_at = claim.metadata.deletion_timestamp
-        return self.boot.is_outside and not self.command.ended_at and deleted_at is not None and since >= deleted_at
+        is_later_boot = since >= max(progress.recent_shutdown_times, default=progress.ended_at)
+        return claim.deleting and is_later_boot and self.boot.is_outside and not self.command.ended_at
 
     # Past shutdowns
 

@@ -31,7 +31,7 @@ from homelab_autoscaler.phase import (
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.boot import Boot, events
-from homelab_autoscaler.slot.boot.record import Outcome, PowerOffCommand, Startup, State
+from homelab_autoscaler.slot.boot.record import Origin, Outcome, PowerOffCommand, Startup, State
 from homelab_autoscaler.slot.boot.transitions import next_record
 from homelab_autoscaler.slot.requests import Off, StoredRequests
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
@@ -214,6 +214,17 @@ def test_deleted_claim_of_a_silent_machine_leads_to_a_shutdown_only_with_force(m
     inputs = make.snapshot(claim, slot=slot, heartbeat=Heartbeat.NOT_FOUND).decision_input()
     assert next_event(inputs) is operation
     assert can_finalize_claim(inputs) is (operation is None)
+
+
+@pytest.mark.parametrize(("booted_at", "has_outlived"), [(-1000, False), (-700, True)])
+def test_only_a_boot_after_the_start_of_its_shutdown_outlives_a_claim(make, booted_at, has_outlived):
+    claim = make.claim(phase="ready", committed=True, deleting=True)
+    claim = claim.model_copy(
+        update={"metadata": claim.metadata.model_copy(update={"deletion_timestamp": make.at(-1000)})}
+    )
+    progress = {"claimUid": claim.uid, "recentShutdownTimes": [timestamp_at(-800)], "endedAt": timestamp_at(-650)}
+    slot = slot_with(make, progress, Boot(State.UP, since=make.at(booted_at), origin=Origin.WAKE))
+    assert make.snapshot(claim, slot=slot, node=make.node("True")).has_outlived_claim is has_outlived
 
 
 def test_power_off_is_confirmed_only_after_heartbeat_stops(make):
