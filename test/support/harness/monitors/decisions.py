@@ -19,6 +19,7 @@ from harness.monitors.base import (
     job_type,
     listed_sources,
     owner_uid,
+    parse_timestamp,
     phase,
     reclaims,
     unsuspended_job,
@@ -429,9 +430,9 @@ class NoReclaimWithoutPowerButton(GroundTruthMonitor):
         if entry.created and "Adopt" in sources:
             self._objections[slot] = (entry.at, "it was adopted")
         elif (phase(entry.before), phase(claim)) == ("booting", "ready") and "Wake" not in sources:
-            commands = (each for each in state.commands if (each.machine, each.result) == (slot, "accepted"))
-            starts = [each for each in commands if each.command == "on"]
-            if not starts or _may_be_operators(starts[-1], state):
+            # After a downtime, the operator can see a boot later than any startup explains.
+            began_at = parse_timestamp(claim["metadata"].get("creationTimestamp")) or entry.at
+            if entry.at <= began_at + boot_window(slot, state):
                 self._objections[slot] = (entry.at, "a claim has started it")
 
     def _check_reclaim(self, slot: str, at: datetime, state: ReplayState) -> Iterator[str]:
