@@ -57,6 +57,14 @@ def test_wake_runs_a_startup_script_only_once_the_shutdown_was_noticed(cluster, 
     assert job_commands(cluster) == commands
 
 
+def test_wake_during_a_slow_shutdown_boots_the_machine_afterwards(cluster):
+    cluster.add_machine(slot=redfish_slot_spec("m"), boot_seconds=5, stop_seconds=90)
+    cluster.delete_claim(cluster.claim_and_wait_until_ready())
+    cluster.until("the power-off", lambda: "off" in job_commands(cluster), 60)
+    run_cli(cluster, "wake m")
+    cluster.until("a second boot", lambda: job_commands(cluster) == ["on", "off", "on"], 240, step=5)
+
+
 def test_wake_ends_after_one_boot_window(cluster):
     cluster.add_machine(never_boots=True)
     run_cli(cluster, "wake m")

@@ -112,9 +112,11 @@ class Demand:
         return computer.off_until < computer.woken_at and self._world.now < computer.woken_at + BOOT_WINDOW
 
     def _may_await_wake(self) -> bool:
+        """A machine that had already received its power-off does not serve the request by responding."""
         computer, world = self.computer, self._world
-        responding_since = world.noticeable_at(max(computer.woken_at, computer.heartbeat.began_at))
-        has_responded = computer.heartbeat.last_at > responding_since + _FIRST_RESPONSE_SECONDS
+        served_at = world.noticeable_at(max(computer.woken_at, computer.heartbeat.began_at)) + _FIRST_RESPONSE_SECONDS
+        was_going_off = computer.heartbeat.began_at < computer.power_off_at < served_at
+        has_responded = computer.heartbeat.last_at > served_at and not was_going_off
         return not has_responded and world.now < world.noticeable_at(computer.woken_at) + BOOT_WINDOW
 
     def _derived_requests(self) -> set[str]:
