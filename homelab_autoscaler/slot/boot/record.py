@@ -206,9 +206,9 @@ class Boot(RecordWithDefaults):
     restarts: Count = 0
     """How many outside boots in a row have followed within ten minutes of the operator's power-off."""
     restarted_at: Time | None = None
-    """When the last of those boots was seen. A reboot does not renew this time."""
+    """The time of the last boot that `restarts` has counted. The wait after a restart begins then."""
     recent_boots: tuple[Time, ...] = ()
-    """When the first boot and the boots after the operator's power-offs were seen. Many extend the idle timeout."""
+    """The times of the last boots, without reboots. A machine that boots often gets a longer idle timeout."""
     was_shed: Flag = False
     """A power cut has interrupted the machine's claim, and the machine has not been up on mains power since."""
     last_request: Text = ""

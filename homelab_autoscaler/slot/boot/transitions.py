@@ -235,6 +235,7 @@ def _count_restarts(old: Boot, event: NewBoot) -> int:
 
 
 def _recent_boots(old: Boot, event: NewBoot) -> tuple[datetime, ...]:
+    """Add the machine's first boot, and each boot that follows the operator's power-off."""
     is_power_cycle = old.since is None or old.command.may_take_effect or event.is_shutdown_running
     return (*old.recent_boots, event.at)[-event.boots_to_keep :] if is_power_cycle else old.recent_boots
 

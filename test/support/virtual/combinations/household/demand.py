@@ -112,7 +112,7 @@ class Demand:
         return computer.off_until < computer.woken_at and self._world.now < computer.woken_at + BOOT_WINDOW
 
     def _may_await_wake(self) -> bool:
-        """A machine that had already received its power-off does not serve the request by responding."""
+        """Return whether `wake` may still count. A response does not end it while the machine is shutting down."""
         computer, world = self.computer, self._world
         served_at = world.noticeable_at(max(computer.woken_at, computer.heartbeat.began_at)) + _FIRST_RESPONSE_SECONDS
         was_going_off = computer.heartbeat.began_at < computer.power_off_at < served_at
