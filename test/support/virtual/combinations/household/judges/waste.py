@@ -132,14 +132,7 @@ class WasteJudge:
     def _is_in_idle_timeout(self) -> bool:
         computer = self._computer
         idle_since = max(self._needed.last_at, computer.use.last_at, self._appeared_at())
-        timeout = max(computer.idle_timeout, _SHUTDOWN_PAUSE) if self._has_booted_often() else computer.idle_timeout
-        return self._world.now <= self._world.noticeable_at(idle_since) + timeout
-
-    def _has_booted_often(self) -> bool:
-        """Return whether the status names frequent boots, and the machine really had that many power-offs."""
-        computer = self._computer
-        shutdowns = sum(time > computer.booted_at - _CYCLE_SECONDS for time in computer.shutdown_times)
-        return "it has booted" in computer.display.text and shutdowns >= _FLAPPING_LIMIT - 1
+        return self._world.now <= self._world.noticeable_at(idle_since) + computer.idle_timeout
 
     def _is_adopted(self) -> bool:
         computer = self._computer
