@@ -5,6 +5,7 @@ that the operator keeps on a slot are never read, so a wrong record cannot hide 
 """
 
 import json
+from abc import abstractmethod
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
@@ -51,9 +52,9 @@ class GroundTruthMonitor(Monitor):
         self._ordered_off: set[str] = set()
         self._had_owner: set[str] = set()
 
+    @abstractmethod
     def check(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         """Yield the violations caused by an entry. What this class follows does not include the entry yet."""
-        raise NotImplementedError
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         self._windows.all(entry.at, state)
