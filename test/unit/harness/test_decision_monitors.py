@@ -243,9 +243,9 @@ def test_pod_powered_off_without_eviction_is_detected(history, is_violation):
     assert detects(NoPodPoweredOffUnevicted, history) == is_violation
 
 
-def booted_for(call):
+def booted_for(call, seconds=0):
     history = startup(with_owner(), call=call).claim("c", "booting", committed=True)
-    return release(use(comes_up(history.command("on", "c-startup"))))
+    return release(use(comes_up(history.command("on", "c-startup").wait(seconds))))
 
 
 def reclaimed_once():
@@ -255,6 +255,7 @@ def reclaimed_once():
 @cases(
     violations={
         "operator powered it on": reclaim_for_owner(booted_for("Schedule")),
+        "slow boot": reclaim_for_owner(booted_for("Schedule", 600)),
         "pool adopts machines": reclaim_for_owner(comes_up(adopting())),
         "adopted": reclaim_for_owner(release(comes_up(adopting()).claim("c", call="Adopt"))),
         "second reclaim": reclaim_for_owner(reclaimed_once()),
@@ -262,6 +263,7 @@ def reclaimed_once():
     valid={
         "owner powered it on": reclaim_for_owner(press_button(with_owner())),
         "wake": reclaim_for_owner(booted_for("Wake")),
+        "boot is seen after its window": reclaim_for_owner(booted_for("Schedule", 900)),
         "next boot": reclaim_for_owner(press_button(reclaimed_once().power("off"))),
         "slot was used before": reclaim_for_owner(press_button(shut_down(release(boot(adopting()))))),
     },

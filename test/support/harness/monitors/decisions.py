@@ -19,7 +19,6 @@ from harness.monitors.base import (
     job_type,
     listed_sources,
     owner_uid,
-    parse_timestamp,
     phase,
     reclaims,
     unsuspended_job,
@@ -405,6 +404,7 @@ class NoReclaimWithoutPowerButton(GroundTruthMonitor):
     def __init__(self) -> None:
         super().__init__()
         self._used: set[str] = set()
+        self._created_at: dict[str, datetime] = {}
         self._objections: dict[str, tuple[datetime, str]] = {}
 
     def check(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
@@ -427,12 +427,12 @@ class NoReclaimWithoutPowerButton(GroundTruthMonitor):
         claim = entry.after
         self._used.add(slot := claim["spec"]["slotRef"]["name"])
         sources = {claim["spec"]["request"]["call"], *listed_sources(claim)}
+        created_at = self._created_at.setdefault(entry.uid, entry.at)
         if entry.created and "Adopt" in sources:
             self._objections[slot] = (entry.at, "it was adopted")
         elif (phase(entry.before), phase(claim)) == ("booting", "ready") and "Wake" not in sources:
             # After a downtime, the operator can see a boot later than any startup explains.
-            began_at = parse_timestamp(claim["metadata"].get("creationTimestamp")) or entry.at
-            if entry.at <= began_at + boot_window(slot, state):
+            if entry.at <= created_at + boot_window(slot, state):
                 self._objections[slot] = (entry.at, "a claim has started it")
 
     def _check_reclaim(self, slot: str, at: datetime, state: ReplayState) -> Iterator[str]:
