@@ -428,12 +428,13 @@ class NoReclaimWithoutPowerButton(GroundTruthMonitor):
         self._used.add(slot := claim["spec"]["slotRef"]["name"])
         sources = {claim["spec"]["request"]["call"], *listed_sources(claim)}
         created_at = self._created_at.setdefault(entry.uid, entry.at)
+        has_booted = (phase(entry.before), phase(claim)) == ("booting", "ready")
+        # After a downtime, the operator can see a boot later than any startup explains.
+        is_in_window = entry.at <= created_at + boot_window(slot, state)
         if entry.created and "Adopt" in sources:
             self._objections[slot] = (entry.at, "it was adopted")
-        elif (phase(entry.before), phase(claim)) == ("booting", "ready") and "Wake" not in sources:
-            # After a downtime, the operator can see a boot later than any startup explains.
-            if entry.at <= created_at + boot_window(slot, state):
-                self._objections[slot] = (entry.at, "a claim has started it")
+        elif has_booted and is_in_window and "Wake" not in sources:
+            self._objections[slot] = (entry.at, "a claim has started it")
 
     def _check_reclaim(self, slot: str, at: datetime, state: ReplayState) -> Iterator[str]:
         adopts = (group_of(slot, state) or {}).get("spec", {}).get("adoptRunningMachines", True)
