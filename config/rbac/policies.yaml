@@ -578,6 +578,11 @@ spec:
     message: only the operator can set or change the annotation infra.homecluster.dev/boot. Remove it from your
       manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
     reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/connections'' in variables.after) || ''infra.homecluster.dev/connections''
+      in variables.before && variables.before[''infra.homecluster.dev/connections''] == variables.after[''infra.homecluster.dev/connections'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/connections. Remove it from
+      your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
   - expression: '!(''infra.homecluster.dev/host-record'' in variables.after) || ''infra.homecluster.dev/host-record''
       in variables.before && variables.before[''infra.homecluster.dev/host-record''] == variables.after[''infra.homecluster.dev/host-record'']'
     message: only the operator can set or change the annotation infra.homecluster.dev/host-record. Remove it from
@@ -1271,9 +1276,9 @@ spec:
       && !(false))'
   validations:
   - expression: oldObject != null || !(object.spec.request.call in ['Script', 'Wake', 'PowerTest', 'Adopt', 'ManualPowerOn',
-      'Schedule', 'WakeOnDemand', 'Dependency', 'Rollout', 'Maintenance'])
+      'Schedule', 'Connection', 'WakeOnDemand', 'Dependency', 'Rollout', 'Maintenance'])
     message: only the operator can set spec.request.call to one of Script, Wake, PowerTest, Adopt, ManualPowerOn,
-      Schedule, WakeOnDemand, Dependency, Rollout, Maintenance. Use "Manual"
+      Schedule, Connection, WakeOnDemand, Dependency, Rollout, Maintenance. Use "Manual"
     reason: Forbidden
   - expression: oldObject != null || object.spec.request.call in ['Manual', 'IncreaseSize'] || variables.mayForce
     message: you are not allowed to write a spec.request.call other than "Manual" or "IncreaseSize". Grant the RBAC

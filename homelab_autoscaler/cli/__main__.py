@@ -7,7 +7,7 @@ import sys
 
 from homelab_autoscaler.cli.program import COMPLETE_VARIABLE, for_terminal, program_name
 
-_SERVERS = frozenset({"manager", "home-assistant", "dashboard", "demo"})
+_SERVERS = frozenset({"manager", "home-assistant", "watcher", "dashboard", "demo"})
 
 
 def main(arguments: list[str] | None = None) -> int:

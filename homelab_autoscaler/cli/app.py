@@ -67,6 +67,7 @@ COMMANDS: Final = {
     "uninstall-check": CommandEntry(_INSTALL, "uninstall_check", "Check whether the operator can be uninstalled."),
     "manager": CommandEntry(_INSTALL, "manager", "Run the operator."),
     "home-assistant": CommandEntry(_INSTALL, "home_assistant", "Run the bridge to Home Assistant."),
+    "watcher": CommandEntry(_INSTALL, "watcher", "Run the watcher for connections to machines that are off."),
     "completion": CommandEntry(_OTHER, "completion", "Print the shell completion script for bash, zsh or fish."),
     "version": CommandEntry(_OTHER, "version", "Print the version of this program."),
 }
@@ -99,7 +100,8 @@ class RootGroup(CommandGroup):
     @override
     def summaries(self) -> list[tuple[str, str, str]]:
         """Return the name, the heading and the summary of each command that can run here, without importing it."""
-        can_run = {"demo": importlib.util.find_spec("homelab_simulation"), "agent": sys.platform == "linux"}
+        is_linux = sys.platform == "linux"
+        can_run = {"demo": importlib.util.find_spec("homelab_simulation"), "agent": is_linux, "watcher": is_linux}
         entries = (COMMANDS | STANDALONE_COMMANDS).items()
         return [(name, entry.heading, entry.summary) for name, entry in entries if can_run.get(name, True)]
 

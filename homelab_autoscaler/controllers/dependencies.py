@@ -40,6 +40,7 @@ class ControllerOptions(LifecycleOptions):
             permissions.
         workload_clusters: Manage the nodes of Cluster API machines in the clusters of their kubeconfig Secrets.
         agent_namespace: The namespace of the reclaim agents.
+        has_watcher: The watcher for `wakeOnConnection` is installed.
         autoscaler_calls: Tracks whether Cluster Autoscaler calls the provider. None if the provider is disabled.
         startup_taint_warning: A function that returns a warning if a Group has readiness taints that are missing from
             Cluster Autoscaler's `--startup-taint` flags, and "" otherwise. None if the flags are unknown.
@@ -54,6 +55,7 @@ class ControllerOptions(LifecycleOptions):
     cluster_api: bool = False
     workload_clusters: bool = False
     agent_namespace: str = names.AGENT_NAMESPACE
+    has_watcher: bool = False
     autoscaler_calls: AutoscalerCallTracker | None = None
     startup_taint_warning: Callable[[Group], str] | None = None
     wake_trigger: Trigger = field(default_factory=Trigger)

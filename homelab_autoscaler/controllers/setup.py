@@ -6,6 +6,7 @@ from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers import (
+    connections,
     group,
     job_monitor,
     maintenance,
@@ -91,6 +92,7 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
     claim_controller.setup(manager, deps)
     observation.setup(manager, deps)
     probe.setup(manager, deps)
+    connections.setup(manager, deps)
     group.setup(manager, deps)
     saved_settings.setup(manager, deps)
     ups.setup(manager, deps)

@@ -3,6 +3,7 @@
 from functools import partial
 from typing import TYPE_CHECKING
 
+from homelab_autoscaler.connections.requests import connection_requests
 from homelab_autoscaler.controllers.autoscaler_requests import autoscaler_requests, busy_node_requests
 from homelab_autoscaler.demand.idle import pod_requests
 from homelab_autoscaler.demand.rollout.requests import rollout_requests
@@ -35,6 +36,7 @@ def source_table(
         SourceRow(stored_requests),
         SourceRow(power_test_requests),
         SourceRow(partial(window_requests, schedule_states)),
+        SourceRow(connection_requests),
         SourceRow(dependency_requests),
         SourceRow(autoscaler_requests),
         SourceRow(partial(pod_requests, demand.workloads.view)),

@@ -13,6 +13,7 @@ SHUTDOWN_JOB_FAILED: Final = "ShutdownJobFailed"
 SHUTDOWN_JOB_TIMEOUT: Final = "ShutdownJobTimeout"
 SHUTDOWN_ATTEMPT_LIMIT_REACHED: Final = "ShutdownAttemptLimitReached"
 POWER_FLAPPING: Final = "PowerFlapping"
+FREQUENT_WAKES: Final = "FrequentWakes"  # One client's connections wake a machine often.
 CERTIFICATE_EXPIRING: Final = "CertificateExpiring"
 POWER_MISMATCH: Final = "PowerMismatch"  # Probes contradict the power state that the operator expects.
 READINESS_GATE_TIMEOUT: Final = "ReadinessGateTimeout"

@@ -14,7 +14,13 @@ from homelab_api.v2alpha1 import GroupCondition, SlotCondition
 from homelab_autoscaler.claim.lookup import related_slot_name
 from homelab_autoscaler.claim.status import WARNING_CONDITIONS
 from homelab_autoscaler.demand import events as demand
-from homelab_autoscaler.lifecycle.events import CERTIFICATE_EXPIRING, MACHINE_RECLAIMED, POWER_KNOWN, POWER_MISMATCH
+from homelab_autoscaler.lifecycle.events import (
+    CERTIFICATE_EXPIRING,
+    FREQUENT_WAKES,
+    MACHINE_RECLAIMED,
+    POWER_KNOWN,
+    POWER_MISMATCH,
+)
 from homelab_autoscaler.ups import events as ups
 
 if TYPE_CHECKING:
@@ -27,7 +33,7 @@ if TYPE_CHECKING:
 _HOUR: Final = 3600.0
 DEDUPE_SECONDS_BY_REASON: Final[dict[str, float]] = {
     **dict.fromkeys((*WARNING_CONDITIONS, POWER_MISMATCH), 6 * _HOUR),
-    SlotCondition.POWERS_ON_BY_ITSELF: 24 * _HOUR,
+    **dict.fromkeys((SlotCondition.POWERS_ON_BY_ITSELF, FREQUENT_WAKES), 24 * _HOUR),
     # A warning and its all-clear alternate, at most once in a boot window.
     **dict.fromkeys((SlotCondition.POWER_UNKNOWN, POWER_KNOWN), _HOUR / 6),
     GroupCondition.MASS_FAILURE: _HOUR,
@@ -63,9 +69,10 @@ class Notification:
         """The key that identifies duplicates.
 
         The title contains the reason and the slot, so the same event on a slot and on its claim counts once. A
-        warning about one expiring certificate can be recorded on several Groups, so its key is the message.
+        warning about one expiring certificate can be recorded on several Groups, so its key is the message. So is that
+        of a warning about one of a machine's clients.
         """
-        return self.message if self.reason == CERTIFICATE_EXPIRING else self.title
+        return self.message if self.reason in {CERTIFICATE_EXPIRING, FREQUENT_WAKES} else self.title
 
 
 def notification_for_event(obj: KubeObject, event: RecordedEvent) -> Notification | None:

@@ -14,6 +14,7 @@ from homelab_autoscaler.power.meter import MeterVerdict
 from homelab_autoscaler.power.redaction import Redactor
 from homelab_autoscaler.power.result import ExitCode
 from homelab_autoscaler.power.transcript import Transcript
+from homelab_autoscaler.util import own_traffic
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
@@ -223,7 +224,7 @@ class DriverContext:
 
         A router may forget a machine's name as soon as the machine begins to shut down.
         """
-        connection = socket.create_connection((self.addresses.get(host, host), port), timeout)
+        connection = own_traffic.connect((self.addresses.get(host, host), port), timeout)
         with suppress(OSError):  # The host has already reset the connection.
             self.addresses[host] = socket.getnameinfo(connection.getpeername(), socket.NI_NUMERICHOST)[0]
         return connection

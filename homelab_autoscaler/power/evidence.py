@@ -4,12 +4,12 @@ The rule is stated in docs/concepts/removing-power.md. All times are monotonic t
 """
 
 import math
-import socket
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_autoscaler.power.driver import CommandRejectedError, DeviceState, SettingError
 from homelab_autoscaler.power.meter import plausible_watts
+from homelab_autoscaler.util import own_traffic
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
@@ -320,7 +320,7 @@ def _describe_missing_evidence(meter: MeterHistory, now: float) -> str:
 
 def _answers(address: tuple[str, int], *, refusal_counts: bool) -> bool:
     try:
-        socket.create_connection(address, _CONNECT_TIMEOUT).close()
+        own_traffic.connect(address, _CONNECT_TIMEOUT).close()
     except ConnectionRefusedError:
         return refusal_counts
     except OSError, UnicodeError:

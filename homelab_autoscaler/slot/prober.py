@@ -20,6 +20,7 @@ from homelab_api.v2alpha1.probe import HttpGet, Probe, ProbeHandler, ProbeState,
 from homelab_autoscaler.power.replies import LimitedResponse, describe_error
 from homelab_autoscaler.slot.allowed_probes import ALLOW_HINT
 from homelab_autoscaler.slot.machine_addresses import parse_ip
+from homelab_autoscaler.util import own_traffic
 from homelab_autoscaler.util.sockets import resolve, seconds_until
 
 if TYPE_CHECKING:
@@ -115,7 +116,7 @@ def _find_failure(target: TcpSocket, address: str, timeout: float) -> str:
     """Return why the probe fails at one address, or "" if it succeeds."""
     deadline = time.monotonic() + timeout
     try:
-        with socket.create_connection((address, target.port), timeout) as connection:
+        with own_traffic.connect((address, target.port), timeout) as connection:
             if not isinstance(target, HttpGet):
                 return ""
             if target.scheme == "HTTP":

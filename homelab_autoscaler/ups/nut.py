@@ -15,6 +15,7 @@ from homelab_api.meta import abbreviate
 from homelab_api.v2alpha1.ups import NUT_NAME_PATTERN
 from homelab_autoscaler.power.replies import ReplyTooLargeError, describe_error
 from homelab_autoscaler.ups.reading import FailureReason, ReadFailure, Reading
+from homelab_autoscaler.util import own_traffic
 from homelab_autoscaler.util.sockets import resolve, seconds_until
 
 if TYPE_CHECKING:
@@ -202,8 +203,8 @@ def _connect(host: str, port: int, deadline: float) -> socket.socket:
     *others, last = resolve(host, seconds_until(deadline))
     for address in others:
         with suppress(OSError):
-            return socket.create_connection((address, port), seconds_until(deadline) / 2)
-    return socket.create_connection((last, port), seconds_until(deadline))
+            return own_traffic.connect((address, port), seconds_until(deadline) / 2)
+    return own_traffic.connect((last, port), seconds_until(deadline))
 
 
 def _exchange(connection: socket.socket, request: str, deadline: float) -> str:

@@ -23,7 +23,7 @@ from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.slot.taint_conflicts import HIDDEN_TAINTS_FIX, conflicting_taints, describe_hidden_taints
 from homelab_autoscaler.webhook.rejection import reject
 from homelab_autoscaler.webhook.scheduled_machines import new_causes
-from homelab_autoscaler.webhook.standalone import standalone_warnings
+from homelab_autoscaler.webhook.standalone import ignored_client_errors, standalone_warnings
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -97,6 +97,7 @@ class SlotValidator:
             *_validate_devices(conflicts, old),
             *new_causes(_address_errors(slot), _address_errors(old)),
             *new_causes(self._probe_errors(slot), self._probe_errors(old)),
+            *new_causes(ignored_client_errors(slot), ignored_client_errors(old)),
             *new_causes(_requests_errors(slot), _requests_errors(old)),
             *_validate_activity_check(slot, old),
             *self._validate_hosts(slot, old),

@@ -1,5 +1,7 @@
 """The webhook's checks for standalone machines. They resolve no names, so the controllers check addresses again."""
 
+from contextlib import suppress
+from ipaddress import IPv4Interface
 from typing import TYPE_CHECKING
 
 from homelab_api.addresses import host_fix
@@ -37,6 +39,17 @@ def probe_errors(
             yield FieldError(field, host, fix, Blocks.NOTHING, f"belongs to node {node}")
         elif field in probed and not allowed.allows(host):
             yield FieldError(field, host, ALLOW_HINT, Blocks.NOTHING, "is not allowed")
+
+
+def ignored_client_errors(slot: Node | None) -> Iterator[FieldError]:
+    """Yield an error for each range with host bits, such as 192.168.1.9/24. It would ignore a whole network."""
+    spec = slot.spec.wake_on_connection if slot else None
+    for index, entry in enumerate(spec.ignore_clients if spec else ()):
+        with suppress(ValueError):  # The CRD rejects it.
+            written = IPv4Interface(entry)
+            if written.ip != written.network.network_address:
+                fix = f"write {written.ip} for one client, or {written.network} for the whole range"
+                yield FieldError(f"spec.wakeOnConnection.ignoreClients[{index}]", entry, fix, Blocks.NOTHING)
 
 
 def standalone_warnings(slot: Node) -> Iterator[str]:

@@ -13,7 +13,7 @@ import kube_sandbox.client
 from homelab_api import names
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Node, NodeClaim
-from homelab_autoscaler.reclaim.agent.client import AgentClient, load_server_config
+from homelab_autoscaler.minimal_client import MinimalClient, load_server_config
 from homelab_autoscaler.runtime import ApiError, MergePatch, get_or_none
 from homelab_autoscaler.runtime.recorder import CoreEvent
 
@@ -86,7 +86,7 @@ def test_operator_starts_and_drains_with_deep_claim_node_and_pods(cluster, pool)
     write_with_deep_fields(cluster.client, "POST", CLAIMS, claim_body("deep", slot))
     write_with_deep_fields(cluster.kubelet(node).client, "PATCH", f"/api/v1/nodes/{node}", {"apiVersion": "v1"})
     create_hostile_pods(cluster, node)
-    agent = AgentClient(load_server_config(cluster.kubeconfig))
+    agent = MinimalClient(load_server_config(cluster.kubeconfig))
     assert agent.get(f"/api/v1/nodes/{node}")["metadata"]["name"] == node
     agent.close()
 

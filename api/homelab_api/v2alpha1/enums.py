@@ -59,6 +59,8 @@ class Call(StrEnum):
     """The operator, for a machine that a person has powered on. See `manualPowerOn.keepFor` of a Group."""
     WAKE = "Wake"
     """A user who ran `wake MACHINE`."""
+    CONNECTION = "Connection"
+    """A client that connected to a machine with `spec.wakeOnConnection`."""
     WAKE_ON_DEMAND = "WakeOnDemand"
     """The operator, for a pending pod in a pool with `wakeOnDemand`."""
     MAINTENANCE = "Maintenance"
@@ -277,6 +279,7 @@ class SlotCondition(ConditionType):
     MAINTENANCE_BLOCKED = "MaintenanceBlocked", Polarity.PROBLEM_IF_TRUE
     TOKEN_NOT_MOUNTED = "TokenNotMounted", Polarity.PROBLEM_IF_TRUE
     AGENT_NOT_READY = "AgentNotReady", Polarity.PROBLEM_IF_TRUE
+    WAKE_ON_CONNECTION_READY = "WakeOnConnectionReady", Polarity.PROBLEM_UNLESS_TRUE
 
 
 class GroupCondition(ConditionType):

@@ -28,6 +28,7 @@ from homelab_api.schema import (
     ResourceList,
     SchemaFrom,
 )
+from homelab_api.v2alpha1.connections import WakeOnConnection
 from homelab_api.v2alpha1.energy import ClaimEnergy, EnergyRecord, SlotEnergy
 from homelab_api.v2alpha1.enums import (
     Call,
@@ -137,12 +138,19 @@ class SlotSpec(Spec):
         *map(_node_only_rule, _NODE_COLLECTIONS),
         _node_only_rule("reclaimPodSpec", "false"),
         _node_only_rule("allowControlPlane", "!{}"),
+        CelRule(
+            "!has(self.wakeOnConnection) || has(self.probe)",
+            "wakeOnConnection needs a standalone machine: remove it from a slot that has kubernetesNodeName",
+            field_path=".wakeOnConnection",
+        ),
     )
 
     kubernetes_node_name: Annotated[DnsSubdomain, LOOKUP_NAME] = Field(default="", exclude_if=lambda name: not name)
     """Node name that the machine's kubelet registers. It cannot change while a claim is active."""
     probe: Probe | None = None
     """For a machine that is not a Kubernetes node: how the operator sees that it is on. Its shutdown is optional."""
+    wake_on_connection: WakeOnConnection | None = None
+    """Wakes a machine with a probe when a client connects to it. Needs the Helm value `wakeOnConnection.enabled`."""
     depends_on: Annotated[list[DnsSubdomain], ListType("set"), Bounds(max_items=8)] = Field(default_factory=list)
     """Slots in this namespace whose machines must be on while this one is, for example its hypervisor."""
     power: SlotPower | None = None

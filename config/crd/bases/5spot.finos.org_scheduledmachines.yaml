@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: scheduledmachines.5spot.finos.org
   annotations:
-    homelab-autoscaler.dev/schema: '20'
+    homelab-autoscaler.dev/schema: '21'
 spec:
   group: 5spot.finos.org
   names:
@@ -660,6 +660,7 @@ spec:
                     - Adopt
                     - ManualPowerOn
                     - Wake
+                    - Connection
                     - WakeOnDemand
                     - Maintenance
                     - Rollout
@@ -1511,6 +1512,7 @@ spec:
                     - Adopt
                     - ManualPowerOn
                     - Wake
+                    - Connection
                     - WakeOnDemand
                     - Maintenance
                     - Rollout

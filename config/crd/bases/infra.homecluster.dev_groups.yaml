@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: groups.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '20'
+    homelab-autoscaler.dev/schema: '21'
 spec:
   group: infra.homecluster.dev
   names:

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: nodeclaims.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '20'
+    homelab-autoscaler.dev/schema: '21'
 spec:
   group: infra.homecluster.dev
   names:
@@ -102,6 +102,7 @@ spec:
                     - Adopt
                     - ManualPowerOn
                     - Wake
+                    - Connection
                     - WakeOnDemand
                     - Maintenance
                     - Rollout

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: nodes.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '20'
+    homelab-autoscaler.dev/schema: '21'
 spec:
   group: infra.homecluster.dev
   names:
@@ -232,6 +232,38 @@ spec:
                 x-kubernetes-validations:
                 - rule: has(self.tcpSocket) != has(self.httpGet)
                   message: set exactly one of tcpSocket, httpGet
+              wakeOnConnection:
+                description: Wakes a machine with a probe when a client connects to it. Needs the Helm value `wakeOnConnection.enabled`.
+                type: object
+                properties:
+                  ports:
+                    description: A connection to one of these ports wakes the machine, for example 445 for SMB.
+                    type: array
+                    items:
+                      type: integer
+                      format: int64
+                      x-kubernetes-validations:
+                      - rule: self >= 1 && self <= 65535
+                        message: 'not a port: use a number from 1 to 65535'
+                        messageExpression: 'string(self) + '' is not a port: use a number from 1 to 65535'''
+                    x-kubernetes-list-type: set
+                    minItems: 1
+                    maxItems: 16
+                  ignoreClients:
+                    description: IPv4 addresses and CIDR ranges whose connections never wake the machine.
+                    type: array
+                    items:
+                      type: string
+                      maxLength: 64
+                      x-kubernetes-validations:
+                      - rule: self.matches('^((25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])(/(3[0-2]|[12]?[0-9]))?$')
+                        message: 'not an IPv4 address or range: write it like 192.168.1.9 or 192.168.1.0/28'
+                        messageExpression: '''"'' + self + ''" is not an IPv4 address or range: write it like 192.168.1.9
+                          or 192.168.1.0/28'''
+                    x-kubernetes-list-type: set
+                    maxItems: 32
+                required:
+                - ports
               dependsOn:
                 description: Slots in this namespace whose machines must be on while this one is, for example its
                   hypervisor.
@@ -5789,6 +5821,9 @@ spec:
             - rule: '!has(self.probe) || !has(self.allowControlPlane) || !self.allowControlPlane'
               message: 'allowControlPlane needs a Kubernetes node: remove it from a slot that has a probe'
               fieldPath: .allowControlPlane
+            - rule: '!has(self.wakeOnConnection) || has(self.probe)'
+              message: 'wakeOnConnection needs a standalone machine: remove it from a slot that has kubernetesNodeName'
+              fieldPath: .wakeOnConnection
             - rule: '!has(self.paused) || has(oldSelf.paused) && self.paused == oldSelf.paused'
               message: 'spec.paused is retired and cannot be set: remove it, and run `homelab-autoscaler off` or
                 `freeze` instead'

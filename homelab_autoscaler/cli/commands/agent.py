@@ -51,7 +51,7 @@ def main(arguments: Sequence[str]) -> int:
 
 
 def _run_agent(options: argparse.Namespace) -> int:
-    from homelab_autoscaler.reclaim.agent.client import (  # noqa: PLC0415 - keeps startup fast
+    from homelab_autoscaler.minimal_client import (  # noqa: PLC0415 - keeps startup fast
         ServerConfigError,
         load_server_config,
     )

@@ -171,6 +171,14 @@ def manager(
             None, "Allow Wake-on-LAN Jobs to use the host network. Helm value: `wakeOnLan.enabled`.", "--wake-on-lan"
         ),
     ] = False,
+    wake_on_connection: Annotated[
+        bool,
+        _advanced(
+            None,
+            "Wake machines for the connections that the watcher reports. Helm value: `wakeOnConnection.enabled`.",
+            "--wake-on-connection",
+        ),
+    ] = False,
     notify_url_file: Annotated[str, _advanced("FILE", "Post notifications to the URL in this file.")] = "",
     notify_format: Annotated[
         NotificationFormat, _advanced(None, "The format that the receiver expects.")
@@ -234,6 +242,7 @@ def manager(
                 allowed_nodes=tuple(allowed_node or ()),
                 allow_control_plane=allow_control_plane,
                 wake_trigger=Trigger(tuple(wake_namespace or ()), wake_priority_cutoff),
+                has_watcher=wake_on_connection,
                 cluster_api=cluster_api,
                 workload_clusters=workload_clusters,
                 prometheus_servers=parse_prometheus_servers(prometheus_server or ()),

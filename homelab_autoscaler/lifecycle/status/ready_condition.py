@@ -37,6 +37,8 @@ _STATE_UNCERTAIN: Final = frozenset(
 Other problems do not count once the machine is in its intended state. For example, an earlier failed boot must not fail
 the Helm upgrade that fixes its cause.
 """
+_UNRELATED_TO_STATE: Final = frozenset({SlotCondition.AGENT_NOT_READY, SlotCondition.WAKE_ON_CONNECTION_READY})
+"""These problems never explain why a machine is not in its intended state."""
 
 
 def is_in_intended_state(snapshot: SlotSnapshot) -> bool:
@@ -63,8 +65,7 @@ def ready_condition(snapshot: SlotSnapshot, conditions: Sequence[Condition], mes
     """Return the slot's Ready condition, given its other conditions. `message` is the reason for its display status."""
     is_as_intended = is_in_intended_state(snapshot)
     problems = [entry for entry in conditions if SlotCondition.severity(entry) is Severity.PROBLEM]
-    # A missing reclaim agent never explains why a machine is not in its intended state.
-    problems = [entry for entry in problems if entry.type != SlotCondition.AGENT_NOT_READY]
+    problems = [entry for entry in problems if entry.type not in _UNRELATED_TO_STATE]
     if cause := next((entry for entry in problems if not is_as_intended or entry.type in _STATE_UNCERTAIN), None):
         return new_condition(SlotCondition.READY, False, cause.type, message)
     if is_as_intended:

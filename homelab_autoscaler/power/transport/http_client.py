@@ -53,6 +53,7 @@ from homelab_autoscaler.power.transport.tls import (
     tls_error,
     unverified_context,
 )
+from homelab_autoscaler.util.own_traffic import OWN_SOCKET_OPTIONS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -62,6 +63,7 @@ if TYPE_CHECKING:
 
 _SOCKET_OPTIONS: Final = [
     *HTTPConnection.default_socket_options,
+    *OWN_SOCKET_OPTIONS,
     *([(socket.IPPROTO_TCP, socket.TCP_SYNCNT, 2)] if hasattr(socket, "TCP_SYNCNT") else []),
 ]
 """Linux gives up connecting after about 7 seconds. A short connect timeout would also limit a slow TLS handshake."""

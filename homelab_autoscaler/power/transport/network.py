@@ -1,4 +1,4 @@
-"""The host's network interfaces and ARP table, for Wake-on-LAN.
+"""The host's network interfaces, gateways and ARP table, for Wake-on-LAN and the watcher.
 
 Interfaces are read with rtnetlink, the kernel API behind `ip link`. Only rtnetlink reports an interface's kind, such as
 `bridge` or `veth`. This module parses the messages itself, because netlink libraries were measured to add 5 MiB and too
@@ -11,9 +11,11 @@ import struct
 import sys
 from contextlib import suppress
 from dataclasses import dataclass
-from ipaddress import IPv4Interface, IPv6Interface, ip_interface
+from ipaddress import IPv4Address, IPv4Interface, IPv6Interface, ip_interface
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
+
+from homelab_autoscaler.util import own_traffic
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
@@ -27,14 +29,18 @@ _NLMSG_ERROR: Final = 2
 _NLMSG_DONE: Final = 3
 _RTM_GETLINK: Final = 18
 _RTM_GETADDR: Final = 22
+_RTM_GETROUTE: Final = 26
 _IFF_UP: Final = 0x1
 _IFF_BROADCAST: Final = 0x2
 _IFF_LOOPBACK: Final = 0x8
+_IFLA_ADDRESS: Final = 1
 _IFLA_IFNAME: Final = 3
 _IFLA_MASTER: Final = 10
 _IFLA_LINKINFO: Final = 18
 _IFLA_INFO_KIND: Final = 1
 _IFA_ADDRESS: Final = 1
+_RTA_GATEWAY: Final = 5
+_RTA_MULTIPATH: Final = 9
 _NLA_TYPE_MASK: Final = 0x3FFF
 _HEADER: Final = struct.Struct("=IHHII")
 """nlmsghdr: length, type, flags, sequence number and sender."""
@@ -42,6 +48,10 @@ _LINK: Final = struct.Struct("=BxHiII")
 """ifinfomsg: family, device type, interface index, flags and change mask."""
 _ADDRESS: Final = struct.Struct("=BBBBI")
 """ifaddrmsg: family, prefix length, flags, scope and interface index."""
+_ROUTE: Final = struct.Struct("=B11x")
+"""rtmsg: family, and fields that are not used here."""
+_NEXT_HOP: Final = struct.Struct("=H6x")
+"""rtnexthop: its length including the attributes that follow it, and fields that are not used here."""
 _ATTRIBUTE: Final = struct.Struct("=HH")
 """rtattr: length and type."""
 
@@ -63,6 +73,7 @@ class NetworkInterface:
         flags: The kernel's IFF_* flags.
         master: The index of the bridge or bond that the interface belongs to, or 0.
         addresses: The interface's addresses with their prefixes.
+        mac: The hardware address in lower case with colons, or "".
     """
 
     index: int
@@ -71,11 +82,17 @@ class NetworkInterface:
     flags: int
     master: int = 0
     addresses: tuple[IPv4Interface | IPv6Interface, ...] = ()
+    mac: str = ""
 
     @property
     def up(self) -> bool:
         """Whether the interface is administratively up."""
         return bool(self.flags & _IFF_UP)
+
+    @property
+    def can_broadcast(self) -> bool:
+        """Whether the interface is up and leads to a network with broadcasts, such as Ethernet."""
+        return self.up and bool(self.flags & _IFF_BROADCAST) and not self.flags & _IFF_LOOPBACK
 
 
 def list_interfaces() -> list[NetworkInterface]:
@@ -96,10 +113,9 @@ def list_interfaces() -> list[NetworkInterface]:
         attributes = _attributes(body[_LINK.size :])
         kind = _attributes(attributes.get(_IFLA_LINKINFO, b"")).get(_IFLA_INFO_KIND, b"")
         master = int.from_bytes(attributes.get(_IFLA_MASTER, b""), sys.byteorder)
+        name, mac = _text(attributes[_IFLA_IFNAME]), attributes.get(_IFLA_ADDRESS, b"").hex(":")
         interfaces.append(
-            NetworkInterface(
-                index, _text(attributes[_IFLA_IFNAME]), _text(kind), flags, master, tuple(addresses.get(index, ()))
-            )
+            NetworkInterface(index, name, _text(kind), flags, master, tuple(addresses.get(index, ())), mac)
         )
     return interfaces
 
@@ -110,15 +126,27 @@ def external_interfaces(interfaces: Iterable[NetworkInterface]) -> list[NetworkI
     This excludes loopback, tunnels, pod interfaces and bridges without an external port. A bridge or bond is returned
     instead of its members.
     """
-    candidates = [link for link in interfaces if _can_broadcast(link) and link.kind not in _INTERNAL_KINDS]
+    candidates = [link for link in interfaces if link.can_broadcast and link.kind not in _INTERNAL_KINDS]
     # A bridge reaches other machines only if one of its ports is a candidate too.
     master_indexes = {link.master for link in candidates}
     external_indexes = {link.index for link in candidates if link.kind != "bridge" or link.index in master_indexes}
     return [link for link in candidates if link.index in external_indexes and link.master not in external_indexes]
 
 
-def _can_broadcast(link: NetworkInterface) -> bool:
-    return link.up and bool(link.flags & _IFF_BROADCAST) and not link.flags & _IFF_LOOPBACK
+def list_gateways() -> Iterator[IPv4Address]:
+    """Yield the gateways of the IPv4 routes in all routing tables.
+
+    Raises:
+        OSError: The netlink request failed.
+    """
+    for body in _dump(_RTM_GETROUTE, _ROUTE.pack(socket.AF_INET)):
+        route = _attributes(body[_ROUTE.size :])
+        hops, more = [route], route.get(_RTA_MULTIPATH, b"")
+        while more:
+            (length,) = _NEXT_HOP.unpack_from(more)
+            hops.append(_attributes(more[_NEXT_HOP.size : length]))
+            more = more[_aligned(length) :]
+        yield from (IPv4Address(hop[_RTA_GATEWAY]) for hop in hops if _RTA_GATEWAY in hop)
 
 
 def _dump(request_type: int, body: bytes) -> Iterator[bytes]:
@@ -170,7 +198,7 @@ _ARP_REPLY_WAIT_SECONDS: Final = 0.5
 def answers_tcp(address: str, port: int) -> bool:
     """Return whether a host accepts or resets a TCP connection. A host with a firewall may do neither."""
     try:
-        socket.create_connection((address, port), _ARP_REPLY_WAIT_SECONDS).close()
+        own_traffic.connect((address, port), _ARP_REPLY_WAIT_SECONDS).close()
     except OSError as error:
         return isinstance(error, ConnectionRefusedError)
     return True
@@ -187,6 +215,6 @@ def lookup_mac(address: str, clock: DriverClock) -> str | None:
         clock.wait(_ARP_REPLY_WAIT_SECONDS)
         for line in _ARP_TABLE.read_text(encoding="utf-8").splitlines()[1:]:
             entry_address, _hardware_type, flags, mac, *_rest = line.split()
-            if entry_address == address and int(flags, 16) & _ARP_COMPLETE:
+            if entry_address == address and int(flags, 16) & _ARP_COMPLETE and not own_traffic.is_placeholder(mac):
                 return mac
     return None

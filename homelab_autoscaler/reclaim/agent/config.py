@@ -10,14 +10,13 @@ from dataclasses import dataclass, replace
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
 
-from homelab_autoscaler.reclaim.agent.client import AgentApiError
+from homelab_autoscaler.minimal_client import RequestError
 from homelab_autoscaler.reclaim.config_map import CONFIG_KEY, POLL_INTERVAL_MS, config_map_name
 
 if TYPE_CHECKING:
-    import threading
     from collections.abc import Callable
 
-    from homelab_autoscaler.reclaim.agent.client import AgentClient
+    from homelab_autoscaler.minimal_client import MinimalClient
     from homelab_autoscaler.reclaim.agent.procfs import Process
 
 _MIN_POLL_INTERVAL_MS: Final = 20
@@ -102,8 +101,6 @@ def _pop_patterns(values: dict[str, Any], key: str) -> tuple[bytes, ...]:
 
 
 _LOG: Final = logging.getLogger("agent.config")
-_MIN_BACKOFF: Final = 1.0
-_MAX_BACKOFF: Final = 30.0
 
 
 class ConfigStore:
@@ -144,64 +141,15 @@ class ConfigStore:
         self._on_update(self._last_valid)
         return self._last_valid
 
-    def refresh(self, api: AgentClient) -> AgentConfig:
+    def refresh(self, api: MinimalClient) -> AgentConfig:
         """Fetch the ConfigMap from the API server and return the current configuration.
 
         Raises:
-            AgentApiError: The request failed.
+            RequestError: The request failed.
         """
         try:
             return self.update(api.get(f"{self.collection_path}/{self.name}"))
-        except AgentApiError as error:
+        except RequestError as error:
             if error.status == HTTPStatus.NOT_FOUND:
                 return self.update(None)
             raise
-
-
-class ConfigWatcher:
-    """Keeps a `ConfigStore` up to date. It needs its own thread and client."""
-
-    def __init__(self, api: AgentClient, store: ConfigStore) -> None:
-        self._api = api
-        self._store = store
-
-    def run(self, stop: threading.Event) -> None:
-        """List and watch until `stop` is set. The last configuration stays in effect during an API outage."""
-        backoff = _MIN_BACKOFF
-        while not stop.is_set():
-            try:
-                self.list_and_watch()
-                backoff = _MIN_BACKOFF
-            except AgentApiError as error:
-                is_first_failure = backoff == _MIN_BACKOFF
-                level = logging.WARNING if is_first_failure else logging.DEBUG
-                _LOG.log(level, "cannot read the ConfigMap: %s", error)
-                backoff = min(backoff * 2, _MAX_BACKOFF)
-            stop.wait(backoff)
-        self._api.close()
-
-    def interrupt(self) -> None:
-        """Interrupt the current watch, so that `run` notices its stop event."""
-        self._api.stop_watch()
-
-    def list_and_watch(self) -> None:
-        """List the ConfigMap, then watch it until the watch ends. The list detects a deletion between two watches.
-
-        Raises:
-            AgentApiError: A request failed.
-        """
-        selector = f"fieldSelector=metadata.name%3D{self._store.name}"
-        listed = self._api.list(f"{self._store.collection_path}?{selector}")
-        items = listed.get("items")
-        config_map = items[0] if items else None
-        self._store.update(config_map)
-        version = listed["metadata"]["resourceVersion"]
-        self._api.close()  # The watch opens its own connection, so this one would be idle.
-        for event in self._api.watch(self._store.collection_path, f"{selector}&resourceVersion={version}"):
-            match event["type"]:
-                case "ADDED" | "MODIFIED":
-                    self._store.update(event["object"])
-                case "DELETED":
-                    self._store.update(None)
-                case "ERROR":
-                    return  # For example, the resourceVersion has expired. `run` then lists again.

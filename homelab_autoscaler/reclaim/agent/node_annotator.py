@@ -18,13 +18,13 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
 from homelab_api import names
-from homelab_autoscaler.reclaim.agent.client import AgentApiError
+from homelab_autoscaler.minimal_client import RequestError
 
 if TYPE_CHECKING:
     from collections.abc import Callable
     from datetime import datetime
 
-    from homelab_autoscaler.reclaim.agent.client import AgentClient
+    from homelab_autoscaler.minimal_client import MinimalClient
     from homelab_autoscaler.reclaim.agent.config import ConfigStore
     from homelab_autoscaler.reclaim.agent.procfs import Process
 
@@ -61,7 +61,7 @@ class NodeEventQueue:
             self._queue.append((reason, message))
             _LOG.warning(message)
 
-    def flush(self, api: AgentClient, node: dict[str, Any], timestamp: str) -> None:
+    def flush(self, api: MinimalClient, node: dict[str, Any], timestamp: str) -> None:
         """Send the queued events. A rejected event is dropped, but events stay queued if the server is unreachable."""
         while self._queue:
             reason, message = self._queue[0]
@@ -85,7 +85,7 @@ class NodeEventQueue:
             }
             try:
                 api.create("/api/v1/namespaces/default/events", event)
-            except AgentApiError as error:
+            except RequestError as error:
                 server_unreachable = not error.status
                 if server_unreachable:
                     return
@@ -106,7 +106,7 @@ class NodeAnnotator:
 
     def __init__(
         self,
-        api: AgentClient,
+        api: MinimalClient,
         *,
         node: str,
         machine_id: str,
@@ -168,7 +168,7 @@ class NodeAnnotator:
             return cooldown
         try:
             delay = self._sync()
-        except AgentApiError as error:
+        except RequestError as error:
             return self._back_off(error)
         if self._backoff > _MIN_BACKOFF:
             _LOG.info("the API server is reachable again")
@@ -229,7 +229,7 @@ class NodeAnnotator:
         _LOG.info("requested a reclaim of this machine: %s matches %r", _describe(pending.process), pattern)
         return True
 
-    def _back_off(self, error: AgentApiError) -> float:
+    def _back_off(self, error: RequestError) -> float:
         is_first_failure = self._backoff == _MIN_BACKOFF
         if is_first_failure:
             suffix = "; the request is kept" if self._pending else ""

@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.reclaim.agent.client import AgentClient
-from homelab_autoscaler.reclaim.agent.config import ConfigStore, ConfigWatcher
+from homelab_autoscaler.minimal_client import MinimalClient, ObjectWatch
+from homelab_autoscaler.reclaim.agent.config import ConfigStore
 from homelab_autoscaler.reclaim.agent.node_annotator import NodeAnnotator, NodeEventQueue
 from homelab_autoscaler.reclaim.agent.process_filter import ProcessFilter
 from homelab_autoscaler.reclaim.agent.process_watcher import SOURCES, ProcessWatcher, WatcherCallbacks, WatcherTuning
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
-    from homelab_autoscaler.reclaim.agent.client import ServerConfig
+    from homelab_autoscaler.minimal_client import ServerConfig
     from homelab_autoscaler.reclaim.agent.procfs import Process
 
 _SHUTDOWN_TIMEOUT: Final = 2.0
@@ -79,9 +79,11 @@ class Agent:
         process_filter = ProcessFilter(match_pods=options.match_pods)
         self.watcher = ProcessWatcher(process_filter, callbacks, events=options.events, tuning=options.tuning)
         config_store = ConfigStore(options.namespace, options.node, self.watcher.configure)
-        self._config_watcher = ConfigWatcher(AgentClient(server), config_store)
+        self._config_watcher = ObjectWatch(
+            MinimalClient(server), config_store.collection_path, config_store.name, config_store.update
+        )
         self.annotator = NodeAnnotator(
-            AgentClient(server),
+            MinimalClient(server),
             node=options.node,
             machine_id=options.machine_id,
             config_store=config_store,

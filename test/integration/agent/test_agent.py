@@ -9,8 +9,8 @@ import uuid
 import pytest
 
 from homelab_api import names
-from homelab_autoscaler.reclaim.agent.client import AgentClient, load_server_config
-from homelab_autoscaler.reclaim.agent.config import ConfigStore, ConfigWatcher
+from homelab_autoscaler.minimal_client import MinimalClient, ObjectWatch, load_server_config
+from homelab_autoscaler.reclaim.agent.config import ConfigStore
 from homelab_autoscaler.reclaim.agent.metrics import serve_metrics
 from homelab_autoscaler.reclaim.agent.runner import Agent, AgentOptions
 from homelab_autoscaler.reclaim.config_map import CONFIG_KEY, config_map_name, render_config
@@ -124,7 +124,7 @@ def test_config_watch_follows_changes_including_missed_ones(control_plane, names
     loaded_configs = []
     store = ConfigStore(namespace, node, loaded_configs.append)
 
-    watch = ConfigWatcher(AgentClient(server), store)
+    watch = ObjectWatch(MinimalClient(server), store.collection_path, store.name, store.update)
     stop = threading.Event()
     watch_thread = threading.Thread(target=watch.run, args=(stop,), daemon=True)
 
@@ -134,7 +134,7 @@ def test_config_watch_follows_changes_including_missed_ones(control_plane, names
         )
 
     write_config(render_config(["hl-one"]))
-    api = AgentClient(server)
+    api = MinimalClient(server)
     store.refresh(api)
     api.close()
     wait_for_patterns(b"hl-one")

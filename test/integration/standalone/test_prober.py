@@ -187,7 +187,7 @@ def test_hanging_dns_and_dropped_packets_delay_no_other_machine(listen, dns):
     finished.set()
 
 
-@pytest.mark.parametrize("function", ["threading.Thread.start", "socket.create_connection"])
+@pytest.mark.parametrize("function", ["threading.Thread.start", "socket.getaddrinfo"])
 def test_unexpected_error_completes_the_attempt(monkeypatch, function):
     with monkeypatch.context() as patch:
         patch.setattr(function, Mock(side_effect=RuntimeError))

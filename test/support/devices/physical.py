@@ -117,7 +117,7 @@ class World:
         drivers = {"ssh": _SshDriver, "plug": _PlugDriver, "redfish": _BmcDriver}
         with (
             patch.object(run, "driver_class", lambda name, _settings: drivers[name]),
-            patch.object(evidence.socket, "create_connection", self._connect),
+            patch.object(evidence.own_traffic, "connect", self._connect),
         ):
             code, text = run.execute_request(request, context)
         result = PowerResult.parse(run.build_result(code, text, context).serialize())

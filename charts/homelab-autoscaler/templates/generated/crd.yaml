@@ -5,7 +5,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '20'
+    homelab-autoscaler.dev/schema: '21'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -924,7 +924,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '20'
+    homelab-autoscaler.dev/schema: '21'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1063,6 +1063,7 @@ spec:
                         - Adopt
                         - ManualPowerOn
                         - Wake
+                        - Connection
                         - WakeOnDemand
                         - Maintenance
                         - Rollout
@@ -1371,7 +1372,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '20'
+    homelab-autoscaler.dev/schema: '21'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1555,7 +1556,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '20'
+    homelab-autoscaler.dev/schema: '21'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -6532,6 +6533,37 @@ spec:
                     - key
                     - effect
                   x-kubernetes-list-type: map
+                wakeOnConnection:
+                  description: 'Wakes a machine with a probe when a client connects to it. Needs the Helm value `wakeOnConnection.enabled`.'
+                  properties:
+                    ignoreClients:
+                      description: 'IPv4 addresses and CIDR ranges whose connections never wake the machine.'
+                      items:
+                        maxLength: 64
+                        type: string
+                        x-kubernetes-validations:
+                          - message: 'not an IPv4 address or range: write it like 192.168.1.9 or 192.168.1.0/28'
+                            messageExpression: '''"'' + self + ''" is not an IPv4 address or range: write it like 192.168.1.9 or 192.168.1.0/28'''
+                            rule: 'self.matches(''^((25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])(/(3[0-2]|[12]?[0-9]))?$'')'
+                      maxItems: 32
+                      type: array
+                      x-kubernetes-list-type: set
+                    ports:
+                      description: 'A connection to one of these ports wakes the machine, for example 445 for SMB.'
+                      items:
+                        format: int64
+                        type: integer
+                        x-kubernetes-validations:
+                          - message: 'not a port: use a number from 1 to 65535'
+                            messageExpression: 'string(self) + '' is not a port: use a number from 1 to 65535'''
+                            rule: 'self >= 1 && self <= 65535'
+                      maxItems: 16
+                      minItems: 1
+                      type: array
+                      x-kubernetes-list-type: set
+                  required:
+                    - ports
+                  type: object
                 watts:
                   description: 'Estimated power consumption, for the energy report.'
                   properties:
@@ -6592,6 +6624,9 @@ spec:
                 - fieldPath: '.allowControlPlane'
                   message: 'allowControlPlane needs a Kubernetes node: remove it from a slot that has a probe'
                   rule: '!has(self.probe) || !has(self.allowControlPlane) || !self.allowControlPlane'
+                - fieldPath: '.wakeOnConnection'
+                  message: 'wakeOnConnection needs a standalone machine: remove it from a slot that has kubernetesNodeName'
+                  rule: '!has(self.wakeOnConnection) || has(self.probe)'
                 - message: 'spec.paused is retired and cannot be set: remove it, and run `homelab-autoscaler off` or `freeze` instead'
                   rule: '!has(self.paused) || has(oldSelf.paused) && self.paused == oldSelf.paused'
             status:
@@ -7171,7 +7206,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '20'
+    homelab-autoscaler.dev/schema: '21'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -7419,7 +7454,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '20'
+    homelab-autoscaler.dev/schema: '21'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -7967,6 +8002,7 @@ spec:
                         - Adopt
                         - ManualPowerOn
                         - Wake
+                        - Connection
                         - WakeOnDemand
                         - Maintenance
                         - Rollout
@@ -8778,6 +8814,7 @@ spec:
                         - Adopt
                         - ManualPowerOn
                         - Wake
+                        - Connection
                         - WakeOnDemand
                         - Maintenance
                         - Rollout
@@ -9070,7 +9107,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '20'
+    homelab-autoscaler.dev/schema: '21'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}

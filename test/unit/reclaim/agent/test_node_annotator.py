@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from homelab_api import names
-from homelab_autoscaler.reclaim.agent.client import AgentApiError
+from homelab_autoscaler.minimal_client import RequestError
 from homelab_autoscaler.reclaim.agent.config import ConfigStore
 from homelab_autoscaler.reclaim.agent.node_annotator import REQUEST_INTERVAL, NodeAnnotator, NodeEventQueue
 from homelab_autoscaler.reclaim.agent.procfs import Process
@@ -35,7 +35,7 @@ class FakeApiServer:
     def _begin_request(self):
         self.request_count += 1
         if self.unreachable:
-            raise AgentApiError(0, "connection refused")
+            raise RequestError(0, "connection refused")
 
     def get(self, path):
         self._begin_request()
@@ -43,19 +43,19 @@ class FakeApiServer:
             return self.node
         assert path == CONFIG_MAP_PATH
         if self.patterns is None:
-            raise AgentApiError(404, "not found")
+            raise RequestError(404, "not found")
         return {"data": {CONFIG_KEY: render_config(self.patterns)}}
 
     def patch(self, path, body):
         self._begin_request()
         assert path == NODE_PATH
         if body["metadata"]["uid"] != self.node["metadata"]["uid"]:
-            raise AgentApiError(409, "another uid")
+            raise RequestError(409, "another uid")
         self.patches.append(body["metadata"]["annotations"])
         self.annotations.update(body["metadata"]["annotations"])
         if self.loses_reply:
             self.loses_reply = False
-            raise AgentApiError(0, "the reply is lost")
+            raise RequestError(0, "the reply is lost")
 
     def create(self, path, body):
         self._begin_request()

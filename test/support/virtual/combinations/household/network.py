@@ -58,7 +58,7 @@ class Network(threading.local):
         )
         with (
             mock.patch.object(drivers, "execute_request", self._run_driver),
-            mock.patch("socket.create_connection", self._connect),
+            mock.patch("homelab_autoscaler.util.own_traffic.connect", self._connect),
             mock.patch.multiple(asyncssh, connect=self._log_in, import_private_key=mock.Mock()),
             mock.patch.multiple(wake_on_lan, list_interfaces=lambda: [_INTERFACE], lookup_mac=self._lookup_mac),
             mock.patch.object(wake_on_lan.WakeOnLanDriver, "_send", self._send_packet),

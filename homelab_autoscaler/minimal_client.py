@@ -1,11 +1,13 @@
-"""A minimal Kubernetes API client for the agent, built on the standard library and `bounded_json`.
+"""A minimal Kubernetes API client, built on the standard library and `bounded_json`.
 
+The reclaim agent and the watcher use it, because they must stay small.
 It authenticates with the pod's ServiceAccount, or with a kubeconfig for local testing.
 """
 
 import base64
 import http.client
 import json
+import logging
 import os
 import socket
 import ssl
@@ -19,6 +21,7 @@ from urllib.parse import urlsplit
 from homelab_api import bounded_json
 
 if TYPE_CHECKING:
+    import threading
     from collections.abc import Callable, Iterator, Mapping
 
 _SERVICE_ACCOUNT_DIR: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
@@ -69,7 +72,7 @@ def load_server_config(
             return _load_in_cluster(host, int(environ.get("KUBERNETES_SERVICE_PORT", "443")), service_account_dir)
         path = kubeconfig or environ.get("KUBECONFIG")
         if not path:
-            raise ServerConfigError("no API server is configured. Run the agent in a pod, or pass --kubeconfig")
+            raise ServerConfigError("no API server is configured. Run this command in a pod, or pass --kubeconfig")
         return _load_kubeconfig(Path(path), context)
     except OSError as error:
         raise ServerConfigError(f"{error.filename}: {error.strerror}") from error
@@ -102,7 +105,7 @@ def _load_kubeconfig(path: Path, context_name: str | None) -> ServerConfig:
         for key in unsupported_keys:
             if entry.get(key):
                 raise ServerConfigError(
-                    f"kubeconfig {path} uses {key}, which the agent does not support. Use a kubeconfig with a token"
+                    f"kubeconfig {path} uses {key}, which this command does not support. Use a kubeconfig with a token"
                 )
     url = urlsplit(str(cluster.get("server")))
     if url.scheme not in {"http", "https"} or not url.hostname:
@@ -182,10 +185,10 @@ _USED_FIELDS: Final = bounded_json.Projection(
     limit=512 * 1024,
     expendable=("metadata.annotations",),
 )
-"""The fields that the agent reads. Responses contain no others."""
+"""The fields that are read. Responses contain no others."""
 
 
-class AgentApiError(Exception):
+class RequestError(Exception):
     """A request to the API server failed.
 
     Attributes:
@@ -197,7 +200,7 @@ class AgentApiError(Exception):
         self.status = status
 
 
-class AgentClient:
+class MinimalClient:
     """Sends requests over one persistent connection. Use one client per thread."""
 
     def __init__(self, server: ServerConfig) -> None:
@@ -210,7 +213,7 @@ class AgentClient:
         """Get an object.
 
         Raises:
-            AgentApiError: The request failed.
+            RequestError: The request failed.
         """
         return self._request("GET", path, body=None, content_type=None)
 
@@ -218,7 +221,7 @@ class AgentClient:
         """Get a list.
 
         Raises:
-            AgentApiError: The request failed.
+            RequestError: The request failed.
         """
         return self._request("GET", path, body=None, content_type=None, envelope="items")
 
@@ -226,7 +229,7 @@ class AgentClient:
         """Apply a merge patch. The patch must be idempotent, because it is resent if the connection breaks.
 
         Raises:
-            AgentApiError: The request was denied, or its result is unknown.
+            RequestError: The request was denied, or its result is unknown.
         """
         return self._request("PATCH", path, body, "application/merge-patch+json")
 
@@ -234,7 +237,7 @@ class AgentClient:
         """Create an object.
 
         Raises:
-            AgentApiError: The request was denied, or its result is unknown.
+            RequestError: The request was denied, or its result is unknown.
         """
         return self._request("POST", path, body, "application/json")
 
@@ -242,12 +245,12 @@ class AgentClient:
         """Yield watch events until the API server closes the watch.
 
         Raises:
-            AgentApiError: The request was denied or the connection broke.
+            RequestError: The request was denied or the connection broke.
         """
         try:
             connection = self._connect(_WATCH_TIMEOUT + _REQUEST_TIMEOUT)
         except OSError as error:
-            raise AgentApiError(
+            raise RequestError(
                 status=0, message=f"cannot reach the API server at {self._server.host}:{self._server.port}: {error}"
             ) from error
         response = None
@@ -259,11 +262,11 @@ class AgentClient:
             target = f"{path}?watch=true&allowWatchBookmarks=true&timeoutSeconds={_WATCH_TIMEOUT}&{query}"
             response = self._send(connection, "GET", target, body=None, content_type=None)
             if response.status != http.client.OK:
-                _parse_response(response)  # Raises AgentApiError for an error status.
+                _parse_response(response)  # Raises RequestError for an error status.
             for line in response:
                 yield bounded_json.read([line], _USED_FIELDS, "object")
         except (OSError, http.client.HTTPException, ValueError) as error:
-            raise AgentApiError(status=0, message=f"the watch failed: {error!r}") from error
+            raise RequestError(status=0, message=f"the watch failed: {error!r}") from error
         finally:
             self._watch_socket = None
             if response is not None:
@@ -296,7 +299,7 @@ class AgentClient:
         reused_connection = self._connection is not None
         try:
             return self._request_once(method, path, body, content_type, envelope)
-        except AgentApiError as error:
+        except RequestError as error:
             server_responded = bool(error.status)
             if server_responded or not reused_connection:
                 raise
@@ -317,7 +320,7 @@ class AgentClient:
             return _parse_response(self._send(self._connection, method, path, body, content_type), envelope)
         except (OSError, http.client.HTTPException, ValueError) as error:
             self.close()
-            raise AgentApiError(
+            raise RequestError(
                 status=0,
                 message=(
                     f"cannot reach the API server at {self._server.host}:{self._server.port}: "
@@ -370,4 +373,64 @@ def _parse_response(
     except ValueError, KeyError:
         message = response.reason
         response.read()  # The connection is reused.
-    raise AgentApiError(response.status, f"{response.status}: {message}")
+    raise RequestError(response.status, f"{response.status}: {message}")
+
+
+_LOG: Final = logging.getLogger("api")
+_MIN_BACKOFF: Final = 1.0
+_MAX_BACKOFF: Final = 30.0
+
+
+class ObjectWatch:
+    """Passes each version of one object to `on_update`, or None if it does not exist.
+
+    It needs its own thread and client.
+    """
+
+    def __init__(
+        self, api: MinimalClient, collection_path: str, name: str, on_update: Callable[[dict[str, Any] | None], object]
+    ) -> None:
+        self._api = api
+        self._collection_path = collection_path
+        self._name = name
+        self._on_update = on_update
+
+    def run(self, stop: threading.Event) -> None:
+        """List and watch until `stop` is set. The last version stays in effect during an API outage."""
+        backoff = _MIN_BACKOFF
+        while not stop.is_set():
+            try:
+                self.list_and_watch()
+                backoff = _MIN_BACKOFF
+            except RequestError as error:
+                is_first_failure = backoff == _MIN_BACKOFF
+                level = logging.WARNING if is_first_failure else logging.DEBUG
+                _LOG.log(level, "cannot read %s/%s: %s", self._collection_path, self._name, error)
+                backoff = min(backoff * 2, _MAX_BACKOFF)
+            stop.wait(backoff)
+        self._api.close()
+
+    def interrupt(self) -> None:
+        """Interrupt the current watch, so that `run` notices its stop event."""
+        self._api.stop_watch()
+
+    def list_and_watch(self) -> None:
+        """List the object, then watch it until the watch ends. The list detects a deletion between two watches.
+
+        Raises:
+            RequestError: A request failed.
+        """
+        selector = f"fieldSelector=metadata.name%3D{self._name}"
+        listed = self._api.list(f"{self._collection_path}?{selector}")
+        items = listed.get("items")
+        self._on_update(items[0] if items else None)
+        version = listed["metadata"]["resourceVersion"]
+        self._api.close()  # The watch opens its own connection, so this one would be idle.
+        for event in self._api.watch(self._collection_path, f"{selector}&resourceVersion={version}"):
+            match event["type"]:
+                case "ADDED" | "MODIFIED":
+                    self._on_update(event["object"])
+                case "DELETED":
+                    self._on_update(None)
+                case "ERROR":
+                    return  # For example, the resourceVersion has expired. `run` then lists again.

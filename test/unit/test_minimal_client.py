@@ -1,10 +1,10 @@
-"""Tests for how the agent finds its API server and credentials."""
+"""Tests for how the agent and the watcher find their API server and credentials."""
 
 import json
 
 import pytest
 
-from homelab_autoscaler.reclaim.agent.client import ServerConfigError, load_server_config
+from homelab_autoscaler.minimal_client import ServerConfigError, load_server_config
 
 
 @pytest.fixture

@@ -1,0 +1,162 @@
+"""The connections controller: tells the watcher about each machine, and stores what follows from its reports.
+
+`connections/` has the decisions. The slot controller acts on the stored request.
+"""
+
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from homelab_api import names
+from homelab_api.conditions import find_condition
+from homelab_api.core import ConfigMap, CoreNode
+from homelab_api.meta import ObjectMeta
+from homelab_api.v2alpha1 import Node, SlotCondition
+from homelab_autoscaler.connections import conditions
+from homelab_autoscaler.connections.decisions import MAX_DAILY_WAKES, next_record
+from homelab_autoscaler.connections.messages import REPORTS, TARGETS
+from homelab_autoscaler.connections.reports import WatcherReports
+from homelab_autoscaler.connections.targets import build_target, target_key
+from homelab_autoscaler.controllers.error_reporter import ErrorReporter
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.rules.silence import boot_window
+from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
+from homelab_autoscaler.runtime import (
+    AlreadyExistsError,
+    ControllerBuilder,
+    Manager,
+    MergePatch,
+    Request,
+    Result,
+    patch_metadata,
+)
+from homelab_autoscaler.slot.connection_record import ConnectionRecord
+from homelab_autoscaler.slot.machine_addresses import hosts_of_node
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from homelab_api.meta import Condition
+    from homelab_autoscaler.connections.messages import MachineReport, Target
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
+
+
+class ConnectionReconciler:
+    """Reconciles the slots that have or had `spec.wakeOnConnection`."""
+
+    def __init__(self, deps: ControllerDependencies) -> None:
+        self._deps = deps
+        self._reports = WatcherReports()
+
+    def reconcile(self, request: Request) -> Result:
+        """Publish the slot's target, and update its record and its condition."""
+        deps, key = self._deps, target_key(request.namespace, request.name)
+        slot = deps.cached.slots.get(request.name, request.namespace)
+        is_used = slot is not None and slot.spec.wake_on_connection is not None
+        snapshot = deps.snapshots.read(request.namespace, request.name) if is_used else None
+        if snapshot is None:
+            self._publish(key, None)
+            if slot is not None and not slot.spec.unsupported_reason:
+                self._set_condition(slot, None)
+                patch_slot_records(deps.client, slot, ConnectionRecord.changes(slot, None))
+            return Result()
+        target = build_target(snapshot.slot)
+        obstacle = self._find_obstacle(target)
+        self._publish(key, None if obstacle else target)
+        if obstacle or target is None:
+            self._set_condition(snapshot.slot, obstacle)
+            return Result()
+        return self._follow_report(snapshot, key, target)
+
+    def _find_obstacle(self, target: Target | None) -> Condition | None:
+        """Return why the watcher must not be given the target, or None."""
+        if not self._deps.options.has_watcher:
+            return conditions.WATCHER_DISABLED
+        if target is None:
+            return conditions.NO_ADDRESS
+        node = self._find_node_at(str(target.address))
+        return conditions.address_of_node(target, node) if node else None
+
+    def _find_node_at(self, address: str) -> str:
+        """Return the name of the node with this address, or "". A machine that is off may have no Node object."""
+        cached = self._deps.cached
+        registered = (node.name for node in cached.nodes.list() if address in hosts_of_node(node))
+        slots = (s for s in cached.slots.list() if s.metadata.annotations.get(names.ANNOTATION_LAST_ADDRESS) == address)
+        return next(registered, "") or next((slot.spec.kubernetes_node_name for slot in slots), "")
+
+    def _follow_report(self, snapshot: SlotSnapshot, key: str, target: Target) -> Result:
+        deps, now = self._deps, self._deps.clock.monotonic()
+        reports = self._config_map(REPORTS)
+        if stopped := self._reports.update(reports.data, now):
+            patch_metadata(deps.client, reports, {}, data=dict.fromkeys(stopped))
+            return Result(deps.settings.requeue_delay)
+        found, expires_at = self._reports.find(key, target), self._reports.expires_at
+        if not snapshot.is_left_alone and self._store_record(snapshot, target, found[1] if found else None):
+            return Result(deps.settings.requeue_delay)
+        if found:
+            self._set_condition(snapshot.slot, conditions.reported(target, found[1], node=found[0]))
+        elif expires_at is None:
+            self._set_condition(snapshot.slot, conditions.WATCHER_NOT_RUNNING)
+        return Result() if expires_at is None else Result(expires_at - now)
+
+    def _store_record(self, snapshot: SlotSnapshot, target: Target, report: MachineReport | None) -> bool:
+        """Return whether the slot was patched."""
+        deps, slot = self._deps, snapshot.slot
+        old, window = ConnectionRecord.read(slot), boot_window(snapshot, deps.settings)
+        new = next_record(old, target, report, snapshot.boot, boot_window=window, now=snapshot.now)
+        if new == old or not patch_slot_records(deps.client, slot, new.changes_or_removal(slot)):
+            return False
+        if set(new.frequent_clients) - set(old.frequent_clients) and old.request:
+            client = old.request.connection
+            message = (
+                f"{client.client_label} has woken {slot.name} more than {MAX_DAILY_WAKES} times in a day. If a timer "
+                f"causes that, such as a backup or a library scan, add {client.client} to "
+                "spec.wakeOnConnection.ignoreClients of the slot"
+            )
+            deps.recorder.event(slot, "Warning", events.FREQUENT_WAKES, message, dedupe=(message,))
+        return True
+
+    def _set_condition(self, slot: Node, condition: Condition | None) -> None:
+        if condition is not None:
+            self._deps.slot_status.set_conditions(slot, condition)
+        elif find_condition(slot.status.conditions, SlotCondition.WAKE_ON_CONNECTION_READY):
+            self._deps.slot_status.set_conditions(slot, drop=[SlotCondition.WAKE_ON_CONNECTION_READY])
+
+    def _publish(self, key: str, target: Target | None) -> None:
+        """Store the target in the ConfigMap, or remove it for None."""
+        if not self._deps.options.has_watcher:
+            return
+        text = target and target.serialize()
+        stored = self._config_map(TARGETS) if target else self._cached_config_map(TARGETS)
+        if stored is not None and stored.data.get(key) != text:
+            self._deps.client.patch(ConfigMap, TARGETS, names.WATCHER_NAMESPACE, MergePatch({"data": {key: text}}))
+
+    def _config_map(self, name: str) -> ConfigMap:
+        """Return one of the two ConfigMaps, and create it if it is missing. The watcher may not create any."""
+        if stored := self._cached_config_map(name):
+            return stored
+        empty = ConfigMap(metadata=ObjectMeta(name=name, namespace=names.WATCHER_NAMESPACE))
+        with suppress(AlreadyExistsError):  # Its watch event causes another reconcile.
+            self._deps.client.create(empty)
+        return empty
+
+    def _cached_config_map(self, name: str) -> ConfigMap | None:
+        return self._deps.cached.lister(ConfigMap, namespace=names.WATCHER_NAMESPACE).get(name, names.WATCHER_NAMESPACE)
+
+
+def setup(manager: Manager, deps: ControllerDependencies) -> None:
+    """Register the connections controller."""
+
+    def slots_in_use(_changed: object) -> Iterator[Request]:
+        return (Request(slot.namespace, slot.name) for slot in deps.cached.slots.list() if slot.spec.wake_on_connection)
+
+    def slots_of_config_map(config_map: ConfigMap) -> Iterator[Request]:
+        yield from slots_in_use(config_map)
+        if config_map.name == TARGETS:  # A slot may have been deleted while the operator was down.
+            yield from (Request(namespace, name) for namespace, _, name in (k.partition(".") for k in config_map.data))
+
+    builder = ControllerBuilder(manager, "connections").for_(Node, namespace=deps.options.namespace)
+    if deps.options.has_watcher:
+        builder.watches(ConfigMap, slots_of_config_map, namespace=names.WATCHER_NAMESPACE)
+        builder.watches(CoreNode, slots_in_use)
+    builder.complete(ErrorReporter(deps, ConnectionReconciler(deps)))

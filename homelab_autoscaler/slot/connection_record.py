@@ -1,0 +1,99 @@
+"""The record of the connections to a machine that is down. `connections/decisions.py` changes it."""
+
+from dataclasses import dataclass
+from enum import StrEnum
+
+from homelab_api import names
+from homelab_autoscaler.slot.record import Count, RecordWithDefaults, Text, Time
+
+
+@dataclass(frozen=True)
+class Connection:
+    """A client and the port that it connects to."""
+
+    client: Text
+    """The client's IP address."""
+    port: Count
+    """The machine's port."""
+    name: Text = ""
+    """The client's DNS name, if it has one."""
+
+    @property
+    def key(self) -> tuple[str, int]:
+        """The client and the port, which identify the connection."""
+        return self.client, self.port
+
+    @property
+    def client_label(self) -> str:
+        """The client for messages, such as `tv.lan at 192.168.1.20`."""
+        return f"{self.name} at {self.client}" if self.name else self.client
+
+    def describe(self) -> str:
+        """Return the client and the port for messages, such as `tv.lan at 192.168.1.20, port 445`."""
+        return f"{self.client_label}, port {self.port}"
+
+
+@dataclass(frozen=True)
+class ConnectionRequest:
+    """The value of `ConnectionRecord.request`."""
+
+    at: Time
+    """When the operator learned of the connection."""
+    connection: Connection
+    """Who has connected."""
+    boot_id: Text = ""
+    """The boot after which the machine was down. The request wakes the machine until another boot begins."""
+
+
+class IgnoreCause(StrEnum):
+    """Why a connection that began soon after the machine went down does not wake it."""
+
+    REPEATED = "Repeated"
+    """The same client and port did that the last time too."""
+    NOT_POWERED_OFF = "NotPoweredOff"
+    """The operator has not powered the machine off."""
+
+
+@dataclass(frozen=True)
+class IgnoredConnection:
+    """An entry of `ConnectionRecord.ignored`."""
+
+    connection: Connection
+    """Who is ignored."""
+    cause: IgnoreCause
+    """Why."""
+
+
+@dataclass(frozen=True)
+class ClientWake:
+    """An entry of `ConnectionRecord.wakes`."""
+
+    client: Text
+    """The client's IP address."""
+    at: Time
+    """The time of its request."""
+
+
+@dataclass(frozen=True)
+class ConnectionRecord(RecordWithDefaults):
+    """Which client has requested a machine with `wakeOnConnection`, and which clients are ignored."""
+
+    annotation = f"{names.GROUP}/connections"
+    operator_only = True
+
+    mac: Text = ""
+    """The machine's MAC address, as the watcher last saw it."""
+    request: ConnectionRequest | None = None
+    """The latest request."""
+    ignored: tuple[IgnoredConnection, ...] = ()
+    """The connections that are ignored now. Each is removed six minutes after its last attempt."""
+    boot_id: Text | None = None
+    """The last boot after which the watcher took the machine's address."""
+    echoes: tuple[Connection, ...] = ()
+    """The connections that began within six minutes after that."""
+    earlier_echoes: tuple[Connection, ...] = ()
+    """The same for the time before."""
+    wakes: tuple[ClientWake, ...] = ()
+    """The requests of the last day that were followed by a boot."""
+    frequent_clients: tuple[Text, ...] = ()
+    """The clients in `wakes` that a notification has named."""
