@@ -6,7 +6,7 @@ metadata:
   namespace: homelab-pools
 spec:
   wakeOnDemand:
-    idleTimeout: 10m  # starts when the last pod that mounts a share has finished
+    idleTimeout: 10m  # starts at a boot, and when the last pod that mounts a share has finished
 ---
 apiVersion: infra.homecluster.dev/v2alpha1
 kind: Node  # a slot, which describes one machine. `init` replaces this sample with yours
@@ -18,6 +18,8 @@ spec:
   probe:
     tcpSocket: {host: 192.0.2.51, port: 22}
     aliases: [nas.example.com]  # other names that volumes use for the NAS
+  wakeOnConnection:
+    ports: [22, 445, 8096]  # SSH, SMB and Jellyfin
   watts: {idle: 45, standby: 2}
   power:
     startup:

@@ -20,6 +20,8 @@ spec:
     tcpSocket: {host: 192.0.2.71, port: 22}
     readiness:
       httpGet: {host: 192.0.2.71, port: 11434}
+  wakeOnConnection:
+    ports: [22, 11434]  # SSH and Ollama
   watts: {idle: 90, standby: 2}
   power:
     startup:
