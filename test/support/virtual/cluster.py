@@ -312,7 +312,7 @@ class VirtualCluster:
                 changed.clear()
                 wait = operator.tick()
                 if not changed.is_set():
-                    await self._wait_for_work(changed, wait)
+                    await self.wait_for_event(changed, wait)
                 else:
                     await asyncio.sleep(0)
         except OperatorKilled:
@@ -320,7 +320,8 @@ class VirtualCluster:
         except AssertionError as error:
             self.failure = error
 
-    async def _wait_for_work(self, changed: asyncio.Event, wait: float | None) -> None:
+    async def wait_for_event(self, changed: asyncio.Event, wait: float | None) -> None:
+        """Wait until the event is set, or for `wait` seconds unless that is None."""
         waits = {asyncio.ensure_future(changed.wait())}
         if wait is not None:
             waits.add(asyncio.ensure_future(self.time.sleep(max(wait, 0.001))))

@@ -232,7 +232,8 @@ class FakeCache:
         self.of[kind].transform = transform or self.of[kind].transform
         return self.of[kind]
 
-    def lister(self, kind: type[KubeObject]) -> FakeInformer:
+    def lister(self, kind: type[KubeObject], *, namespace: str | None = None) -> FakeInformer:
+        del namespace
         return self.of[kind]
 
     require_informer = lister
@@ -280,7 +281,10 @@ class VirtualOperator:
         """Implement `Manager.add_controller`: run the reconciler from this loop instead of from worker threads."""
         self.reconcilers[spec.name] = reconciler
         for watch in spec.watches:
-            self.handlers[watch.kind].append((spec.name, watch.mapper, watch.predicate or (lambda _: True)))
+            self.cache.of.setdefault(watch.kind, FakeInformer(watch.kind, namespace=watch.namespace))
+            self.handlers.setdefault(watch.kind, []).append(
+                (spec.name, watch.mapper, watch.predicate or (lambda _: True))
+            )
         return SimpleNamespace(enqueue=partial(self.enqueue, spec.name))
 
     def add(self, runnable: Any) -> None:
@@ -315,7 +319,7 @@ class VirtualOperator:
 
     def resync(self) -> None:
         """Send a create event for every cached object, as an initial list does."""
-        for kind in WATCHED_KINDS:
+        for kind in self.cache.of:
             for obj in self.cache.of[kind].list():
                 self._dispatch(kind, CreateEvent(obj))
 
@@ -329,7 +333,7 @@ class VirtualOperator:
 
     def _poll_store(self) -> None:
         self._skipped_paused = bool(self.paused_kinds)
-        for kind in WATCHED_KINDS:
+        for kind in self.cache.of:
             if kind in self.paused_kinds or self._seen_revisions.get(kind) == self._store.revision:
                 continue
             self._seen_revisions[kind] = self._store.revision

@@ -4,7 +4,7 @@ import random
 from collections import defaultdict
 from typing import TYPE_CHECKING, Any
 
-from virtual.operator import WATCHED_KINDS, VirtualOperator, collection_name
+from virtual.operator import VirtualOperator, collection_name
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Request
@@ -46,7 +46,7 @@ class ShuffledOperator(VirtualOperator):
             self._waiting_for_cache[collection_name(write.kind)].add(self._running)
 
     def _watched_kinds(self) -> list[Any]:
-        return [*WATCHED_KINDS, *(watch.kind for watch in self.cache.watches)]
+        return [*self.cache.of, *(watch.kind for watch in self.cache.watches)]
 
     def _poll_store(self) -> None:
         now = self.clock.monotonic()
