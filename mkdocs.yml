@@ -86,6 +86,7 @@ nav:
           - guides/power/pod-networks.md
       - Request machines:
           - guides/wake-on-demand.md
+          - guides/wake-on-connection.md
           - guides/schedules.md
           - guides/activity-check.md
           - guides/appliances.md

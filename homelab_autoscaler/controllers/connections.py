@@ -7,7 +7,6 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_api.conditions import find_condition
 from homelab_api.core import ConfigMap, CoreNode
 from homelab_api.meta import ObjectMeta
 from homelab_api.v2alpha1 import Node, SlotCondition
@@ -119,7 +118,7 @@ class ConnectionReconciler:
     def _set_condition(self, slot: Node, condition: Condition | None) -> None:
         if condition is not None:
             self._deps.slot_status.set_conditions(slot, condition)
-        elif find_condition(slot.status.conditions, SlotCondition.WAKE_ON_CONNECTION_READY):
+        else:
             self._deps.slot_status.set_conditions(slot, drop=[SlotCondition.WAKE_ON_CONNECTION_READY])
 
     def _publish(self, key: str, target: Target | None) -> None:
