@@ -22,6 +22,7 @@ from homelab_autoscaler.install.policies.builder import policy_manifests
 from homelab_autoscaler.install.policies.kubeconfigs import kubeconfigs_policy
 from homelab_autoscaler.install.policies.operator import cluster_api_policy
 from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_policies
+from homelab_autoscaler.install.policies.watcher import watcher_policy
 from homelab_autoscaler.install.roles import (
     InstallNamespaces,
     agent_roles,
@@ -34,6 +35,7 @@ from homelab_autoscaler.install.roles import (
     kubeconfig_roles,
     manager_roles,
     pool_roles,
+    watcher_roles,
     web_ui_roles,
     workload_cluster_roles,
 )
@@ -75,6 +77,7 @@ def rendered() -> dict[Path, str]:
             )
             for role in HOME_ASSISTANT_OPT_IN_ROLES
         },
+        CONFIG / "components" / "wake-on-connection" / "role.yaml": watcher_roles(InstallNamespaces()),
         CONFIG / "components" / "web-ui" / "role.yaml": web_ui_roles(InstallNamespaces()),
         CONFIG / "components" / "web-ui-forward-auth" / "role.yaml": forward_auth_roles(InstallNamespaces()),
         CONFIG / "components" / "workload-clusters" / "role.yaml": kubeconfig_roles(InstallNamespaces()),
@@ -96,6 +99,7 @@ def rendered() -> dict[Path, str]:
             action_account_policy(HOME_ASSISTANT_ACCOUNT, InstallNamespaces())
         ],
         CONFIG / "agent" / "policy.yaml": agent_policies(),
+        CONFIG / "components" / "wake-on-connection" / "policy.yaml": [watcher_policy()],
         CONFIG / "components" / "wake-on-lan" / "policy.yaml": wake_on_lan_policies(InstallNamespaces()),
     }
     autoscaler = {CONFIG / "components" / "cluster-autoscaler" / "role.yaml": autoscaler_roles(InstallNamespaces())}

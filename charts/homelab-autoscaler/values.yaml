@@ -1,7 +1,7 @@
 # Generated from config/ by hack/generate_chart.py. Do not edit.
 
 image:
-  # Image of the operator, its Jobs and the agent, including the registry.
+  # Image of the operator, its Jobs, the agent and the watcher, including the registry.
   repository: homelab-autoscaler
   # Image tag. Defaults to the chart's `appVersion`. Put a numeric tag in quotes.
   tag: ''
@@ -10,7 +10,7 @@ image:
   # Image pull policy. If empty, the Kubernetes default applies.
   pullPolicy: ''
 
-# Secrets for a private registry. Create them in the namespaces of the operator, the pools and the agent.
+# Secrets for a private registry. Create them in the namespaces of the operator, the pools, the agent and the watcher.
 imagePullSecrets: []
 
 nodes:
@@ -24,6 +24,32 @@ wakeOnDemand:
   namespaces: []
   # Pending pods with a lower priority wake no machine.
   priorityCutoff: -10
+
+wakeOnConnection:
+  # Install the watcher, which lets a connection wake a standalone machine. It uses `hostNetwork`, `NET_RAW` and `NET_ADMIN`, and answers only for the IP addresses in `probes.allowed`.
+  enabled: false
+  # Additional command-line flags for the watcher pods.
+  extraArgs: []
+  # Annotations for the watcher pods.
+  podAnnotations: {}
+  # Additional labels for the watcher pods.
+  podLabels: {}
+  # Resource requests and limits for the watcher pods.
+  resources:
+    limits:
+      memory: 96Mi
+    requests:
+      cpu: 10m
+      memory: 96Mi
+  # Node selector for the watcher pods.
+  nodeSelector: {}
+  # Tolerations for the watcher pods.
+  tolerations:
+  - effect: NoSchedule
+    key: node-role.kubernetes.io/control-plane
+    operator: Exists
+  # PriorityClass for the watcher pods.
+  priorityClassName: ''
 
 wakeOnLan:
   # Allow Wake-on-LAN for the machines in `pools.namespace`. The Jobs that send the packet use `hostNetwork`.

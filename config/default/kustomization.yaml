@@ -23,5 +23,6 @@ resources:
 #   - ../components/web-ui
 #   - ../components/home-assistant
 #   - ../components/grafana
+#   - ../components/wake-on-connection
 #   - ../components/wake-on-lan
 #   - ../prometheus

@@ -190,10 +190,11 @@ spec:
     message: the operator and Cluster Autoscaler can create only their own leader election Lease
     reason: Forbidden
   - expression: 'request.resource.resource != ''configmaps'' || (request.userInfo.username == ''system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler''
-      ? variables.name.startsWith(request.namespace == ''homelab-autoscaler-system'' ? ''homelab-saved-'' : ''reclaim-agent-'')
+      ? (request.namespace == ''homelab-autoscaler-system'' ? variables.name.startsWith(''homelab-saved-'') : request.namespace
+      == ''homelab-autoscaler-watcher'' ? variables.name in [''reports'', ''targets''] : variables.name.startsWith(''reclaim-agent-''))
       : variables.name == ''cluster-autoscaler-status'')'
-    message: the operator can write only the agents' ConfigMaps and saved settings, and Cluster Autoscaler only
-      its status
+    message: the operator can write only saved settings and the ConfigMaps of the agents and the watcher, and Cluster
+      Autoscaler only its status
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -24,6 +24,7 @@ COMPONENTS = {
     "components/grafana": ".Values.dashboard.enabled",
     "components/high-availability": ".Values.highAvailability.enabled",
     "components/notifications": ".Values.notifications.enabled",
+    "components/wake-on-connection": ".Values.wakeOnConnection.enabled",
     "components/wake-on-lan": ".Values.wakeOnLan.enabled",
     "components/web-ui": ".Values.webUI.enabled",
     "components/web-ui-forward-auth": ".Values.webUI.forwardAuth.enabled",

@@ -17,6 +17,7 @@ from homelab_autoscaler.install.roles import (
     MANAGER,
     MIN_AUTOSCALER_MINOR_BY_RESOURCE,
     POOLS_NAMESPACE,
+    WATCHER,
 )
 
 if TYPE_CHECKING:
@@ -156,6 +157,16 @@ SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
         **_workload_substitutions("homeAssistant."),
         f"{_POD} priorityClassName": InAction("with .Values.homeAssistant.priorityClassName", Inline(". | quote")),
         f"{_POD} volumes 0 secret secretName": Inline(".Values.homeAssistant.secretName | quote"),
+    },
+    ("Deployment", WATCHER): {
+        f"{_CONTAINER} args ++": InAction("range .Values.probes.allowed", "--allowed={{ . }}"),
+        # No value may replace the affinity, which keeps the watcher off the machines that sleep.
+        **{
+            path: value
+            for path, value in _workload_substitutions("wakeOnConnection.").items()
+            if path != f"{_POD} affinity"
+        },
+        f"{_POD} priorityClassName": InAction("with .Values.wakeOnConnection.priorityClassName", Inline(". | quote")),
     },
     ("ServiceAccount", MANAGER): {
         "metadata name": _include_quoted("serviceAccountName"),

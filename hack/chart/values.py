@@ -80,11 +80,12 @@ def _workload_values(prefix: str, workload: str) -> list[ChartValue]:
 
 
 VALUES = (
-    *_image_values("image", MANAGER, "the operator, its Jobs and the agent", "the chart's `appVersion`"),
+    *_image_values("image", MANAGER, "the operator, its Jobs, the agent and the watcher", "the chart's `appVersion`"),
     ChartValue(
         "imagePullSecrets",
         [],
-        "Secrets for a private registry. Create them in the namespaces of the operator, the pools and the agent.",
+        "Secrets for a private registry. Create them in the namespaces of the operator, the pools, the agent and the "
+        "watcher.",
         _NAMED_OBJECT_LIST,
     ),
     ChartValue(
@@ -107,6 +108,13 @@ VALUES = (
     ChartValue(
         "wakeOnDemand.priorityCutoff", DEFAULT_PRIORITY_CUTOFF, "Pending pods with a lower priority wake no machine."
     ),
+    ChartValue(
+        "wakeOnConnection.enabled",
+        False,
+        "Install the watcher, which lets a connection wake a standalone machine. It uses `hostNetwork`, `NET_RAW` and "
+        "`NET_ADMIN`, and answers only for the IP addresses in `probes.allowed`.",
+    ),
+    *(value for value in _workload_values("wakeOnConnection.", "watcher") if not value.path.endswith(".affinity")),
     ChartValue(
         "wakeOnLan.enabled",
         False,

@@ -11,6 +11,7 @@ from typing import Final
 from homelab_api import names
 from homelab_api.fivespot import v1beta1 as fivespot
 from homelab_api.spotschedules import v1alpha1 as spotschedules
+from homelab_autoscaler.connections.messages import REPORTS, TARGETS
 from homelab_autoscaler.lifecycle.other_controllers import OTHER_CONTROLLERS
 
 _INFRA_GROUP: Final = names.GROUP
@@ -49,6 +50,8 @@ class PermissionScope(StrEnum):
     """`kube-node-lease`, which holds the kubelets' Leases."""
     AGENTS = "agents"
     """The namespace of the agents and their ConfigMaps."""
+    WATCHER = "watcher"
+    """The namespace of the watcher and its two ConfigMaps."""
     NODE_EVENTS = "node-events"
     """`default`, which holds the events about Nodes."""
 
@@ -260,6 +263,24 @@ AGENT_PERMISSIONS: Final = (
 The agent may only change three annotations on its own Node. RBAC cannot express that, so the admission policy in
 `policies/agent.py` enforces it.
 """
+
+WATCHER_PERMISSIONS: Final = (
+    Permission(PermissionScope.WATCHER, "", "configmaps", ("list", "watch"), "read the machines", (TARGETS,)),
+    Permission(PermissionScope.WATCHER, "", "configmaps", ("patch",), "report connections", (REPORTS,)),
+)
+"""The watcher's permissions. The admission policy in `policies/watcher.py` limits the patch to its own report."""
+CONNECTION_PERMISSIONS: Final = (
+    Permission(PermissionScope.WATCHER, "", "configmaps", ("create", "list", "watch"), "the two ConfigMaps; informer"),
+    Permission(
+        PermissionScope.WATCHER,
+        "",
+        "configmaps",
+        ("patch",),
+        "remove the reports of stopped watchers; publish the machines",
+        (REPORTS, TARGETS),
+    ),
+)
+"""What the operator needs to work with the watcher. The Kustomize component `wake-on-connection` grants it."""
 
 WEB_UI_SERVICE: Final = "homelab-autoscaler-web-ui"
 """The name of the web UI's Service and of the Secret with its certificate, session key and pending sign-ins."""

@@ -11,6 +11,7 @@ from homelab_api import names
 from homelab_autoscaler.install.permissions import (
     AGENT_PERMISSIONS,
     CLUSTER_API_PERMISSIONS,
+    CONNECTION_PERMISSIONS,
     FORWARD_AUTH_PERMISSIONS,
     HOME_ASSISTANT_ACCOUNT,
     HOME_ASSISTANT_CLUSTER_PERMISSIONS,
@@ -19,6 +20,7 @@ from homelab_autoscaler.install.permissions import (
     KUBECONFIG_PERMISSIONS,
     MANAGER_PERMISSIONS,
     PUBLIC_PERMISSIONS,
+    WATCHER_PERMISSIONS,
     WEB_ACCOUNT,
     WEB_ACCOUNT_PERMISSIONS,
     WEB_UI_PERMISSIONS,
@@ -42,6 +44,8 @@ POOLS_NAMESPACE: Final = "homelab-pools"
 """The default namespace for pools."""
 AGENT: Final = "reclaim-agent"
 """The name of the agent's ServiceAccount and DaemonSet."""
+WATCHER: Final = "watcher"
+"""The name of the watcher's ServiceAccount and Deployment."""
 REMOTE_MANAGER: Final = f"{MANAGER}-remote"
 """The name of the operator's ServiceAccount and roles in a workload cluster."""
 
@@ -244,6 +248,15 @@ def agent_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
     return [
         *objects,
         *_grant_to_manager("agents", _in_scope(PermissionScope.AGENTS), names.AGENT_NAMESPACE, namespaces),
+    ]
+
+
+def watcher_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
+    """Return the roles and bindings of the watcher and of the operator in the watcher's namespace."""
+    subject = _service_account_subject(WATCHER, names.WATCHER_NAMESPACE)
+    return [
+        *_role_and_binding(f"{MANAGER}-{WATCHER}", WATCHER_PERMISSIONS, names.WATCHER_NAMESPACE, subject),
+        *_grant_to_manager("connections", CONNECTION_PERMISSIONS, names.WATCHER_NAMESPACE, namespaces),
     ]
 
 

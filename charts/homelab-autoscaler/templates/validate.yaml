@@ -2,11 +2,14 @@
 {{- $pools := .Values.pools.namespace }}
 {{- $extra := .Values.allNamespaces.namespaces | default list }}
 {{- $reserved := dict "kube-system" "the cluster's Secrets" .Release.Namespace "the operator's Secrets, because it is the release namespace" }}
-{{- if .Values.agent.enabled }}
-  {{- if eq .Release.Namespace "homelab-autoscaler-agent" }}
-    {{- fail "The namespace \"homelab-autoscaler-agent\" is reserved for the agent when agent.enabled is true. Install the release with a different --namespace." }}
+{{- range $value, $workload := dict "agent" "agent" "wakeOnConnection" "watcher" }}
+  {{- if (get $.Values $value).enabled }}
+    {{- $namespace := print "homelab-autoscaler-" $workload }}
+    {{- if eq $.Release.Namespace $namespace }}
+      {{- fail (printf "The namespace %q is reserved for the %s when %s.enabled is true. Install the release with a different --namespace." $namespace $workload $value) }}
+    {{- end }}
+    {{- $_ := set $reserved $namespace (print "the privileges of the " $workload) }}
   {{- end }}
-  {{- $_ := set $reserved "homelab-autoscaler-agent" "the privileges of the agent" }}
 {{- end }}
 {{- range $value, $namespaces := dict "pools.namespace" (list $pools) "allNamespaces.namespaces" $extra }}
   {{- range $namespace := $namespaces }}

@@ -8,6 +8,7 @@ from typing import Final
 
 from homelab_api import names
 from homelab_autoscaler.install.policies.builder import (
+    TOKEN_NODES,
     Policy,
     changed_keys,
     is_service_account,
@@ -28,8 +29,6 @@ AGENT_ANNOTATIONS: Final = (
 )
 """The only node annotations that an agent may change."""
 
-_NODE_EXTRA_KEY: Final = "authentication.kubernetes.io/node-name"
-"""The key in `userInfo.extra` under which the API server reports the node of the pod that sent a request."""
 _PROTECTED_FIELDS: Final = (
     "metadata.labels",
     "metadata.finalizers",
@@ -42,14 +41,13 @@ _PROTECTED_FIELDS: Final = (
 
 def agent_policies() -> list[Policy]:
     """Return the policies for the agent's token."""
-    extra = "request.userInfo.extra"
     nodes = Policy(
         name=AGENT_POLICY_NAME,
         labels=AGENT_LABELS,
         rules=[resource_rule("", "nodes", "nodes/*", operations=["*"])],
         conditions={"is-agent": is_service_account(names.AGENT_NAMESPACE, AGENT)},
         variables={
-            "nodes": f"has({extra}) && '{_NODE_EXTRA_KEY}' in {extra} ? {extra}['{_NODE_EXTRA_KEY}'] : []",
+            "nodes": TOKEN_NODES,
             "before": metadata_map("oldObject", "annotations"),
             "after": metadata_map("object", "annotations"),
         },

@@ -16,6 +16,10 @@ if TYPE_CHECKING:
     from homelab_autoscaler.install.roles import InstallNamespaces
 
 _API_VERSION: Final = "admissionregistration.k8s.io/v1"
+_EXTRA: Final = "request.userInfo.extra"
+_NODE_KEY: Final = "'authentication.kubernetes.io/node-name'"
+TOKEN_NODES: Final = f"has({_EXTRA}) && {_NODE_KEY} in {_EXTRA} ? {_EXTRA}[{_NODE_KEY}] : []"
+"""A CEL expression for a list with the node of the pod that sent the request. It is empty for other tokens."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -9,6 +9,7 @@ from typing import Final
 
 from homelab_api import names
 from homelab_api.fivespot import v1beta1 as fivespot
+from homelab_autoscaler.connections.messages import REPORTS, TARGETS
 from homelab_autoscaler.install.permissions import (
     CERTIFICATE_SECRETS,
     CLUSTER_API_PERMISSIONS,
@@ -126,10 +127,11 @@ def names_policy(install: InstallNamespaces) -> Policy:
             ),
             require(
                 f"request.resource.resource != 'configmaps' || ({operator}"
-                f" ? variables.name.startsWith(request.namespace == '{install.manager}' ? '{NAME_PREFIX}'"
-                f" : '{CONFIG_MAP_PREFIX}') : variables.name == '{AUTOSCALER_STATUS}')",
-                "the operator can write only the agents' ConfigMaps and saved settings, and Cluster Autoscaler only "
-                "its status",
+                f" ? (request.namespace == '{install.manager}' ? variables.name.startsWith('{NAME_PREFIX}')"
+                f" : request.namespace == '{names.WATCHER_NAMESPACE}' ? variables.name in {[REPORTS, TARGETS]}"
+                f" : variables.name.startsWith('{CONFIG_MAP_PREFIX}')) : variables.name == '{AUTOSCALER_STATUS}')",
+                "the operator can write only saved settings and the ConfigMaps of the agents and the watcher, and "
+                "Cluster Autoscaler only its status",
             ),
         ],
     )

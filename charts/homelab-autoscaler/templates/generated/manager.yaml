@@ -81,6 +81,9 @@ spec:
             {{- if .Values.notifications.enabled }}
             - '--notify-format={{ .Values.notifications.format }}'
             {{- end }}
+            {{- if .Values.wakeOnConnection.enabled }}
+            - --wake-on-connection
+            {{- end }}
             {{- if .Values.wakeOnLan.enabled }}
             - --wake-on-lan
             {{- end }}

@@ -1043,8 +1043,8 @@ spec:
     - expression: 'request.resource.resource != ''leases'' || variables.name == (request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'' ? ''homelab-autoscaler'' : ''homelab-cluster-autoscaler'')'
       message: 'the operator and Cluster Autoscaler can create only their own leader election Lease'
       reason: Forbidden
-    - expression: 'request.resource.resource != ''configmaps'' || (request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'' ? variables.name.startsWith(request.namespace == ''{{ .Release.Namespace }}'' ? ''homelab-saved-'' : ''reclaim-agent-'') : variables.name == ''cluster-autoscaler-status'')'
-      message: 'the operator can write only the agents'' ConfigMaps and saved settings, and Cluster Autoscaler only its status'
+    - expression: 'request.resource.resource != ''configmaps'' || (request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'' ? (request.namespace == ''{{ .Release.Namespace }}'' ? variables.name.startsWith(''homelab-saved-'') : request.namespace == ''homelab-autoscaler-watcher'' ? variables.name in [''reports'', ''targets''] : variables.name.startsWith(''reclaim-agent-'')) : variables.name == ''cluster-autoscaler-status'')'
+      message: 'the operator can write only saved settings and the ConfigMaps of the agents and the watcher, and Cluster Autoscaler only its status'
       reason: Forbidden
   variables:
     - expression: 'dyn(object != null ? object : oldObject)'
