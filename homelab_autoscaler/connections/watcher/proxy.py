@@ -148,14 +148,15 @@ class AddressProxy:
         """React to a frame that the node has received or sent."""
         address = self.target.address
         if isinstance(frame, Arp) and frame.sender_ip == address:
-            return self._on_claim(frame.sender_mac, now)
+            return self._on_claim(frame, now)
         if frame.source in self.machine_macs:
-            return self._on_frame_of_machine(now)
+            return self._on_frame_of_machine(self.machine_macs[0], now)
         if isinstance(frame, Arp) and frame.target_ip == address and frame.is_question:
             return self._answer(frame)
         if isinstance(frame, Syn | MagicPacket) and (frame.destination, frame.address) == (self.placeholder, address):
             if isinstance(frame, MagicPacket):
-                return [self._forwarded(frame, next(iter(self.machine_macs), frame.wakes_mac))]
+                macs = self.machine_macs or (frame.wakes_mac,)
+                return [self._forwarded(frame, frame.wakes_mac if frame.wakes_mac in macs else macs[0])]
             self._on_syn(frame, now)
         return []
 
@@ -181,17 +182,20 @@ class AddressProxy:
         """Restart the quiet period at the next tick, because frames are not awaited until then."""
         self._quiet_since, self._missed_requests = max(now, self.due_at), 0
 
-    def _on_frame_of_machine(self, now: float) -> list[Action]:
+    def _on_frame_of_machine(self, mac: str, now: float) -> list[Action]:
         self._hear(now)
         if self.state is not State.HOLDING:
             return []
         self.state = State.BOOTING
-        return self._announce(self.machine_macs[0])
+        return self._announce(mac)
 
-    def _on_claim(self, mac: str, now: float) -> list[Action]:
-        """React to an ARP frame in which the device with this MAC address uses the machine's address."""
+    def _on_claim(self, claim: Arp, now: float) -> list[Action]:
+        """React to an ARP frame whose sender uses the machine's address."""
+        mac = claim.sender_mac
         if is_placeholder(mac):
             return self._on_other_watcher(mac, now)
+        if is_placeholder(claim.source):  # Another watcher answers for the machine, which may still be booting.
+            return self._on_frame_of_machine(mac, now)
         self._hear(now)
         self.state = State.LISTENING
         if self.target.is_down:
@@ -228,9 +232,8 @@ class AddressProxy:
         if question.source == self._node.mac and question.sender_mac == self._node.mac:
             return [SetNeighbour(self._announced_mac)]
         # A switch learns from the source of the frame. It must never find the machine's MAC address at our port.
-        source = self.placeholder if self.state is State.HOLDING else self._node.mac
         asker = question.sender_mac
-        return [Arp(source, asker, True, self._announced_mac, self.target.address, asker, question.sender_ip)]
+        return [Arp(self.placeholder, asker, True, self._announced_mac, self.target.address, asker, question.sender_ip)]
 
     def _on_syn(self, syn: Syn, now: float) -> None:
         if self._series is None or syn.dscp == OWN_DSCP or not self.target.accepts(syn.client, syn.port):
@@ -260,7 +263,7 @@ class AddressProxy:
         return [self._request(self._announced_mac, self.target.address)]
 
     def _request(self, sender_mac: str, sender_ip: IPv4Address) -> Arp:
-        source = self.placeholder if sender_mac == self.placeholder else self._node.mac
+        source = self.placeholder if sender_ip == self.target.address else self._node.mac
         return Arp(source, BROADCAST, False, sender_mac, sender_ip, NO_MAC, self.target.address)
 
     def _forwarded[F: (Syn, MagicPacket)](self, frame: F, mac: str) -> F:
