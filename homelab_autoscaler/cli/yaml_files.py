@@ -129,6 +129,9 @@ def set_field(text: str, path: Sequence[str], value: Any) -> str | None:
     start, end = node.start_mark.index, node.end_mark.index
     if not rest:
         new = yaml.dump([value], Dumper=_Dumper, default_flow_style=True, width=sys.maxsize).strip()[1:-1]
+        if key and isinstance(node, yaml.SequenceNode) and not node.flow_style:
+            # A list in block style may be as far left as its key, and its end includes the comments that follow.
+            start, end, new = key.end_mark.index, node.value[-1].end_mark.index, f": {new}"
     elif key is None or not isinstance(node, yaml.MappingNode):
         return None
     elif node.flow_style:

@@ -48,10 +48,11 @@ def resolve_servers(view: ClusterView, slots: Iterable[Node]) -> dict[str, set[s
     unlisted = sorted(volumes_by_server(view).keys() - listed)[:_MAX_LOOKUPS] if listed else []
     hosts = [*listed, *unlisted] if unlisted else []
     with ThreadPoolExecutor(_MAX_LOOKUPS) as threads:
-        return dict(zip(hosts, threads.map(_addresses, hosts), strict=True))
+        return dict(zip(hosts, threads.map(addresses_of, hosts), strict=True))
 
 
-def _addresses(host: str) -> set[str]:
+def addresses_of(host: str) -> set[str]:
+    """Return the IP addresses of a host, or none if this computer cannot resolve it."""
     with suppress(OSError, UnicodeError):
         return set(map(canonical_host, resolve(host, _LOOKUP_SECONDS)))
     return set()

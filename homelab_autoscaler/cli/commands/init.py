@@ -17,6 +17,7 @@ from homelab_autoscaler.cli.init.dry_run import describe_savings
 from homelab_autoscaler.cli.init.installation import Installation
 from homelab_autoscaler.cli.init.run import DEFAULT_POOL, Init, InitOptions
 from homelab_autoscaler.cli.init.settings import Session
+from homelab_autoscaler.cli.init.wake_ports import parse_wake_ports_flag
 from homelab_autoscaler.cli.init.watts import parse_watts_flags
 from homelab_autoscaler.cli.power_probe import PROBE_TIMEOUT
 from homelab_autoscaler.cli.power_test import clean_up_on_signals
@@ -38,6 +39,14 @@ def init(
             metavar="HOST[:PORT]",
             help="Add a standalone machine, which is not a node. The operator probes this TCP port, by default 22, "
             "to see whether the machine is on. An HTTP URL also works.",
+        ),
+    ] = None,
+    wake_ports: Annotated[
+        str | None,
+        typer.Option(
+            metavar="PORTS",
+            help="The TCP ports on which a connection wakes a standalone machine, such as 445,8096, or none.",
+            show_default="ask, or else those of the sample in --file, or none",
         ),
     ] = None,
     power: Annotated[
@@ -167,8 +176,8 @@ def init(
         homelab-autoscaler init rack-1 --pool rack --autoscaling cluster-autoscaler --apply \
           --power ipmi --set ipmi.address=10.0.0.21 --set ipmi.username=admin --secret-file ipmi.password=password.txt
 
-        # Add a NAS that is not a node
-        homelab-autoscaler init nas --address 192.168.1.51 --pool storage --power wakeOnLan+ssh --apply
+        # Add a NAS that is not a node, and wake it when a client opens a share
+        homelab-autoscaler init nas --address 192.168.1.51 --pool storage --power wakeOnLan+ssh --wake-ports 445 --apply
 
         # For GitOps: write homelab.yaml and encrypted Secrets, and apply nothing
         homelab-autoscaler init mini-1 --power wakeOnLan+ssh --no-apply --print-secrets | kubeseal -o yaml >> keys.yaml
@@ -177,7 +186,8 @@ def init(
     clean_up_on_signals()
     flags = Flags(power or (), settings or (), secret_files or ())
     terminal = Terminal(is_interactive=sys.stdin.isatty(), use_stderr=print_secrets)
-    options = InitOptions(pool, file, autoscaling, apply, activity_check, print_secrets, parse_watts_flags(watts or ()))
+    idle_watts, ports = parse_watts_flags(watts or ()), parse_wake_ports_flag(wake_ports)
+    options = InitOptions(pool, file, autoscaling, apply, activity_check, print_secrets, idle_watts, ports)
     if dry_run and (options != InitOptions(watts=options.watts) or address or power or settings or secret_files):
         raise UsageError(
             "--dry-run only estimates the saving, and accepts node names and --watts. To write a file without applying "

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
     from homelab_api.meta import JsonObject
+    from homelab_api.v2alpha1.connections import WakeOnConnection
     from homelab_autoscaler.cli.init.installation import Installation
 
 
@@ -55,6 +56,11 @@ class Definitions:
     def unapplied_names(self) -> set[str]:
         """Return the names of the file's slots that are neither samples nor in the cluster."""
         return self.file.bodies(Node).keys() - self._samples.keys() - self.applied.keys()
+
+    def suggested_connections(self, slot: Node | None = None) -> WakeOnConnection | None:
+        """Return the `wakeOnConnection` of the sample for a slot, or of any sample."""
+        samples = [self._find_sample(slot, slot.group)] if slot else self._samples.values()
+        return next((s.spec.wake_on_connection for s in samples if s and s.spec.wake_on_connection), None)
 
     def check_same_name(self, slot: Node) -> None:
         """Raise UsageError if the file has another slot for the slot's node."""

@@ -195,24 +195,21 @@ class Installation:
                 if cause.field.startswith("spec.activityCheck"):
                     raise UsageError(f"{cause.field}: {cause.message}") from error
 
-    def check_wake_on_lan_enabled(self, slot: JsonObject) -> None:
-        """Raise CommandError if the operator's webhook rejects this slot because it uses Wake-on-LAN."""
+    def rejects_wake_on_lan(self, slot: JsonObject) -> bool:
+        """Return whether the operator's webhook rejects this slot because it uses Wake-on-LAN."""
         try:
             self.client.create_json(Node, slot, self.namespace, dry_run=True)
         except ApiError as error:
-            if any(cause.field == "spec.power.startup.wakeOnLan" for cause in error.causes()):
-                raise CommandError(
-                    "Wake-on-LAN is disabled in this installation. Set the Helm value wakeOnLan.enabled=true, or add "
-                    f"the Kustomize component wake-on-lan. {self.describe_helm_upgrade('wakeOnLan.enabled=true')}"
-                ) from error
+            return any(cause.field == "spec.power.startup.wakeOnLan" for cause in error.causes())
+        return False
 
-    def describe_helm_upgrade(self, value: str) -> str:
-        """Return the instruction that sets a Helm value, which is written as `NAME=VALUE`."""
+    def describe_helm_upgrade(self, *values: str) -> str:
+        """Return the instruction that sets Helm values, which are written as `NAME=VALUE`."""
         where = "" if CHART.startswith("oci://") else " in the repository"
         # Use the default release name. The actual release may be a parent chart, which this command would replace.
         # Helm's --wait would also wait for the agent's pods on machines that are off.
         return (
             f"With Helm and the default names, run this{where}:\n  helm upgrade homelab-autoscaler {CHART} "
-            f"--namespace {self.operator_namespace} --reset-then-reuse-values --set {value} &&\n"
+            f"--namespace {self.operator_namespace} --reset-then-reuse-values --set {' --set '.join(values)} &&\n"
             f"  kubectl --namespace {self.operator_namespace} rollout status deployment/homelab-autoscaler"
         )

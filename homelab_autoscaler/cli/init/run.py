@@ -29,8 +29,9 @@ from homelab_autoscaler.cli.init.autoscaling import (
 from homelab_autoscaler.cli.init.changes import describe_differences
 from homelab_autoscaler.cli.init.definitions import Definitions
 from homelab_autoscaler.cli.init.discovery import POLL_INTERVAL, lookup_slot
+from homelab_autoscaler.cli.init.helm_values import explain_watcher, find_ipv4_address, missing_values
 from homelab_autoscaler.cli.init.key_trial import try_keys
-from homelab_autoscaler.cli.init.machine import Machine, driver_steps_of, machine_name
+from homelab_autoscaler.cli.init.machine import Machine, driver_steps_of, machine_name, probe_host
 from homelab_autoscaler.cli.init.ownership import create_from_file, find_gitops_tool
 from homelab_autoscaler.cli.init.preview import preview_pods
 from homelab_autoscaler.cli.init.selection import Selection
@@ -43,8 +44,10 @@ from homelab_autoscaler.cli.init.verification import (
     print_remaining_tests,
     print_test_commands,
 )
+from homelab_autoscaler.cli.init.wake_ports import ask_ports, find_open_ports, format_ports
 from homelab_autoscaler.cli.init.watts import ask_watts, check_watts_names
 from homelab_autoscaler.cli.yaml_files import as_yaml
+from homelab_autoscaler.connections.targets import machine_address
 from homelab_autoscaler.install import machine_setup
 from homelab_autoscaler.install.pool import group_manifest, pool_warnings, slot_manifest, slot_name, slot_with_spec
 from homelab_autoscaler.install.power_method import ACTIVITY_CHECK, NO_SHUTDOWN
@@ -66,6 +69,7 @@ class InitOptions:
 
     Attributes:
         watts: The idle watts by node name, where "" means all nodes.
+        wake_ports: The ports that wake a standalone machine. Empty for "none".
     """
 
     pool: str | None = None
@@ -75,6 +79,7 @@ class InitOptions:
     activity_check: bool | None = None
     print_secrets: bool = False
     watts: Mapping[str, int] = field(default_factory=dict)
+    wake_ports: tuple[int, ...] | None = None
 
     @property
     def repeated_flags(self) -> list[str]:
@@ -83,6 +88,8 @@ class InitOptions:
         flags += [f"--watts={f'{name}:' if name else ''}{watts}" for name, watts in self.watts.items()]
         if self.activity_check is not None:
             flags.append("--activity-check" if self.activity_check else "--no-activity-check")
+        if self.wake_ports is not None:
+            flags.append(f"--wake-ports={format_ports(self.wake_ports)}")
         return flags
 
     def watts_of(self, machine: str) -> int | None:
@@ -105,7 +112,7 @@ class Init:
         self._path = options.file or Path(f"{self._default_pool}.yaml")
         self._definitions = Definitions(self._installation, self._path)
         self._slots = self._definitions.slots
-        self._selection = Selection(session, self._slots, self._default_pool, self._path)
+        self._selection = Selection(session, self._slots, self._default_pool, self._path, self._may_be_watched)
 
     def run(self, address: str = "") -> None:
         """Set up the named machines, the standalone machine at `address`, or the machines that the user selects.
@@ -113,9 +120,20 @@ class Init:
         Raises:
             CommandError: The input is incomplete or invalid, or a machine failed a test.
         """
-        terminal, definitions = self._terminal, self._definitions
         machines = self._selection.select(self._machines, address)
-        slots = self._define_slots(machines)
+        slots = self._define_slots(machines, has_address=bool(address))
+        # This does not stop the command, and comes last, because the upgrade restarts the operator.
+        values = missing_values(
+            self._installation, watched=[self._ipv4_of(s) for s in slots if s.spec.wake_on_connection]
+        )
+        self._set_up(machines, slots)
+        if values:
+            upgrade = self._installation.describe_helm_upgrade(*values)
+            self._terminal.print(f"\nA connection wakes the machine only after you change the Helm values. {upgrade}")
+
+    def _set_up(self, machines: Sequence[str], slots: Sequence[Node]) -> None:
+        """Save the slots, prepare their machines, and apply and test them."""
+        terminal, definitions = self._terminal, self._definitions
         unapplied = [slot for slot in slots if slot.name not in definitions.applied]
         self._check_adoption(unapplied)
         definitions.validate(slots)
@@ -152,12 +170,17 @@ class Init:
         finally:
             print_remaining_tests(self._session, slots)
 
-    def _define_slots(self, machines: Sequence[str]) -> list[Node]:
+    def _define_slots(self, machines: Sequence[str], *, has_address: bool) -> list[Node]:
         """Return the machines' slots as they will be after the file is applied."""
         check_watts_names(self._options.watts, machines)
         new, file = self._selection.new, self._definitions.file
         if new:
             file.check_writable()
+        has_standalone = any(new[name].probe if name in new else self._slots[name].spec.probe for name in machines)
+        if self._options.wake_ports and not has_standalone:
+            raise UsageError(
+                "--wake-ports: a connection can wake only a standalone machine, not a node. Omit the flag."
+            )
         pools = {name: self._pool_of(self._slots.get(name)) for name in machines}
         for pool in dict.fromkeys(pools.values()):
             self._define_group(pool, [name for name in machines if pools[name] == pool])
@@ -165,6 +188,7 @@ class Init:
             self._with_check(self._new_slot(new[name], pool) if name in new else self._existing_slot(name, pool))
             for name, pool in pools.items()
         ]
+        slots = [self._with_wake_ports(slot, may_offer=has_address or slot.name in new) for slot in slots]
         if file.is_changed:
             file.check_writable()
         return slots
@@ -230,7 +254,7 @@ class Init:
                 del secrets[rejected]
             method = self._selection.power_method(machine)
             if method.on == "wakeOnLan":
-                installation.check_wake_on_lan_enabled(lookup_slot(machine, {}))
+                self._check_wake_on_lan_enabled(machine)
             self._terminal.print(f"Configuring {machine.name} with {method}")
             power = method.build(
                 lambda driver, operation: DeviceForm(self._session, machine, method, driver, operation).fill(name, pool)
@@ -251,6 +275,17 @@ class Init:
         self._definitions.add_slot(body)
         self._slots[machine.name] = self._definitions.slot(name)
         return self._slots[machine.name]
+
+    def _check_wake_on_lan_enabled(self, machine: Machine) -> None:
+        installation = self._installation
+        if installation.rejects_wake_on_lan(lookup_slot(machine, {})):
+            is_watched = machine.probe is not None and self._may_be_watched(None)
+            values = missing_values(installation, watched=[find_ipv4_address(machine.ip)] if is_watched else ())
+            raise CommandError(
+                "Wake-on-LAN is disabled in this installation. Set the Helm value wakeOnLan.enabled=true, or add the "
+                f"Kustomize component wake-on-lan. {explain_watcher(values)}"
+                + installation.describe_helm_upgrade("wakeOnLan.enabled=true", *values)
+            )
 
     def _check_devices(self, slot: Node) -> None:
         """Raise UsageError if another slot uses the same device. The webhook cannot see slots that are not applied."""
@@ -303,6 +338,43 @@ class Init:
         slot = self._definitions.slot(slot.name)
         if slot.spec.activity_check is None:
             raise CommandError("the cluster does not support spec.activityCheck. Upgrade the operator and its CRDs.")
+        return slot
+
+    def _may_be_watched(self, slot: Node | None) -> bool:
+        """Return whether a connection may have to wake a standalone machine. `slot` is None for a new one."""
+        if self._options.wake_ports is not None:
+            return bool(self._options.wake_ports)
+        if slot is not None:
+            return slot.spec.wake_on_connection is not None
+        return self._terminal.is_interactive or self._definitions.suggested_connections() is not None
+
+    def _ipv4_of(self, slot: Node) -> str:
+        """Return the IPv4 address at which the operator reaches a standalone machine, or ""."""
+        return find_ipv4_address(self._selection.ips.get(slot.name) or str(machine_address(slot) or probe_host(slot)))
+
+    def _with_wake_ports(self, slot: Node, *, may_offer: bool) -> Node:
+        """Return the slot with the ports that wake its machine. Only the flag replaces the ports that it has."""
+        ports, current, definitions = self._options.wake_ports, slot.spec.wake_on_connection, self._definitions
+        if slot.spec.probe is None or (ports is None and (current or not may_offer)):
+            return slot
+        if current and not ports:
+            raise UsageError(f"--wake-ports none: {slot.name} has ports. Remove spec.wakeOnConnection from its file.")
+        address, suggested = self._ipv4_of(slot), definitions.suggested_connections(slot)
+        if not address and ports:
+            raise UsageError(f"--wake-ports: {probe_host(slot)} has no IPv4 address. Use one, or omit the flag.")
+        if ports is None and address:
+            ports = tuple(suggested.ports) if suggested else ()
+            if self._terminal.is_interactive:
+                probed = [target.port] if (target := slot.spec.probe.target) else []
+                ports = ask_ports(self._terminal, slot.name, {*find_open_ports(address), *probed}, ports)
+        if not ports or (current and set(current.ports) == set(ports)):
+            return slot
+        if suggested and suggested.ignore_clients and not current:
+            definitions.edit_slot(slot, ("spec", "wakeOnConnection", "ignoreClients"), suggested.ignore_clients)
+        definitions.edit_slot(slot, ("spec", "wakeOnConnection", "ports"), list(ports))
+        slot = definitions.slot(slot.name)
+        if slot.spec.wake_on_connection is None:
+            raise CommandError("the cluster does not support spec.wakeOnConnection. Upgrade the operator and its CRDs.")
         return slot
 
     def _needs_ssh_setup(self, slot: Node) -> bool:

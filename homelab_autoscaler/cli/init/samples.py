@@ -15,7 +15,9 @@ if TYPE_CHECKING:
 
 _DOCUMENTATION_ADDRESS: Final = re.compile(r"\b192\.0\.2\.\d+")
 """No real machine has such an address. See https://www.rfc-editor.org/rfc/rfc5737."""
-_MACHINE_FIELDS: Final = frozenset({"kubernetesNodeName", "probe", "power", "activityCheck", "watts", "nodeCapacity"})
+_MACHINE_FIELDS: Final = frozenset(
+    {"kubernetesNodeName", "probe", "power", "activityCheck", "watts", "nodeCapacity", "wakeOnConnection"}
+)
 
 
 def is_sample(slot: Node, nodes: Iterable[CoreNode]) -> bool:

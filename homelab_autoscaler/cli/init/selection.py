@@ -10,7 +10,7 @@ from homelab_autoscaler.install.power_method import NO_SHUTDOWN, PowerMethod, su
 from homelab_autoscaler.util.sorting import natural_key
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Callable, Mapping, Sequence
     from pathlib import Path
 
     from homelab_api.v2alpha1 import Node
@@ -33,20 +33,28 @@ _METHOD_DESCRIPTIONS: Final = {
 
 
 class Selection:
-    """The machines of one run.
+    """The machines of one run. `is_watched` returns whether a connection may have to wake a slot, or a new machine.
 
     Attributes:
         new: The selected machines that have no slot, by name.
         ips: The addresses at which standalone machines have responded in this run, by name.
     """
 
-    def __init__(self, session: Session, slots: Mapping[str, Node], pool: str, file: Path) -> None:
+    def __init__(
+        self,
+        session: Session,
+        slots: Mapping[str, Node],
+        pool: str,
+        file: Path,
+        is_watched: Callable[[Node | None], bool],
+    ) -> None:
         self._session = session
         self._installation = session.installation
         self._terminal = session.terminal
         self._slots = slots
         self._pool = pool
         self._file = file
+        self._is_watched = is_watched
         self._last_method = suggested_methods()[0]
         self.new: dict[str, Machine] = {}
         self.ips: dict[str, str] = {}
@@ -61,12 +69,15 @@ class Selection:
             names, address = [], names[0]
         if address and len(names) > 1:
             raise UsageError(f"--address describes one machine, not {', '.join(names)}. Run init once for each.")
-        found = find_machine(self._session, self._slots, "".join(names), address) if address else None
+        found = None
+        if address:
+            found = find_machine(self._session, self._slots, "".join(names), address, is_watched=self._is_watched(None))
         names = [found.name] if found else list(names)
         for name in names:
             if slot := self._slots.get(name):
                 if slot.spec.probe and slot not in self._installation.slots:
-                    self.ips[slot.name] = check_probe(self._session, slot.spec.probe.to_json())
+                    probe = slot.spec.probe.to_json()
+                    self.ips[slot.name] = check_probe(self._session, probe, is_watched=self._is_watched(slot))
             elif found:
                 self.new[name], self.ips[name] = found, found.ip
             else:

@@ -11,12 +11,13 @@ from homelab_api.v2alpha1 import Group, Node
 from homelab_api.v2alpha1.probe import Probe, ProbeState
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.init.discovery import probe_from_cluster
+from homelab_autoscaler.cli.init.helm_values import explain_watcher, find_ipv4_address, missing_values
 from homelab_autoscaler.cli.init.machine import Machine, probe_host
 from homelab_autoscaler.doctor.neighbours import read_neighbours
 from homelab_autoscaler.doctor.volumes import VOLUME_KINDS, volumes_by_server
-from homelab_autoscaler.install.lookup import operator_flag_values
 from homelab_autoscaler.runtime import ApiError, Client
 from homelab_autoscaler.slot.machine_addresses import canonical_host, find_node_at_address, hosts_of
+from homelab_autoscaler.views.connections import local_name_problems
 from homelab_autoscaler.views.times import format_time_span
 
 if TYPE_CHECKING:
@@ -47,8 +48,10 @@ def parse_address(address: str) -> JsonObject:
     return {"httpGet": {"host": host, "port": port, "path": path, "scheme": url.scheme.upper()}}
 
 
-def find_machine(session: Session, slots: Mapping[str, Node], name: str, address: str) -> Machine:
+def find_machine(session: Session, slots: Mapping[str, Node], name: str, address: str, *, is_watched: bool) -> Machine:
     """Return the machine at `address`. It has the name of one of `slots` if it was added before.
+
+    For `is_watched`, see `check_probe`.
 
     Raises:
         CommandError: The name or the address is taken, or a new machine cannot be probed.
@@ -58,7 +61,7 @@ def find_machine(session: Session, slots: Mapping[str, Node], name: str, address
     assert target is not None
     host, ip = target.host, ""
     if not any(host in hosts_of(slot) for slot in slots.values()):
-        ip = check_probe(session, probe)
+        ip = check_probe(session, probe, is_watched=is_watched)
     for known_name, slot in slots.items():
         if slot.spec.probe and {host, ip} & hosts_of(slot):
             if name not in {"", known_name} or slot.spec.probe.target != target:
@@ -81,8 +84,10 @@ def find_machine(session: Session, slots: Mapping[str, Node], name: str, address
     return Machine(accept(name or default), host, ip, probe=probe)
 
 
-def check_probe(session: Session, probe: JsonObject) -> str:
+def check_probe(session: Session, probe: JsonObject, *, is_watched: bool) -> str:
     """Return the IP address at which the machine responds to the operator.
+
+    `is_watched` means that a connection may have to wake the machine. A Helm command then includes that as well.
 
     Raises:
         CommandError: The address belongs to a node, is not allowed or does not respond.
@@ -96,14 +101,14 @@ def check_probe(session: Session, probe: JsonObject) -> str:
         slot = probe_from_cluster(installation, probe)
     except ApiError as error:
         if "probes.allowed" in error.message:
-            raise _not_allowed(installation, host) from error
+            raise _not_allowed(installation, host, is_watched=is_watched) from error
         raise CommandError(f"cannot probe {host}: {error.message}") from error
     _reject_node(installation, slot)  # A host name has now been resolved.
     status = slot.status.probe
     if status is None:
         raise CommandError(f"the operator did not probe {host} in time. Run: {installation.command('doctor')}")
     if status.state is ProbeState.NOT_ALLOWED:
-        raise _not_allowed(installation, host)
+        raise _not_allowed(installation, host, is_watched=is_watched)
     if not status.state.is_up:
         raise CommandError(
             f"{host} does not respond to the operator ({status.message}). Nothing was added or powered off. Power the "
@@ -120,12 +125,11 @@ def _reject_node(installation: Installation, slot: Node) -> None:
         )
 
 
-def _not_allowed(installation: Installation, host: str) -> CommandError:
-    current = operator_flag_values(installation.client, installation.operator_namespace, "--allowed-probe")
-    allowed = ",".join([*current, host])  # Helm replaces the whole list.
+def _not_allowed(installation: Installation, host: str, *, is_watched: bool) -> CommandError:
+    values = missing_values(installation, [host], [find_ipv4_address(host)] if is_watched else ())
     return CommandError(
         f"the operator may not probe {host}. Add it to the Helm value probes.allowed, or to the operator's flag "
-        "--allowed-probe. " + installation.describe_helm_upgrade(f"'probes.allowed={{{allowed}}}'")
+        f"--allowed-probe. {explain_watcher(values)}{installation.describe_helm_upgrade(*values)}"
     )
 
 
@@ -145,6 +149,13 @@ def describe_machine(installation: Installation, slot: Node, group: Group | None
     elif on_demand:
         idle = format_time_span(on_demand.idle_timeout)
         yield f"{slot.name} powers off when no pod has needed it for {idle}, and its activity check finds no use."
+    if connections := slot.spec.wake_on_connection:
+        yield f"A connection to port {' or '.join(map(str, connections.ports))} wakes {slot.name}."
+        yield f"The address {ip or probe_host(slot)} must be fixed, or reserved for {slot.name} in your DHCP server."
+        yield from (f"Warning: {problem} {fix}" for problem, fix in local_name_problems(slot))
+    else:
+        command = installation.command("init", slot.name)
+        yield f"No connection wakes {slot.name}. To change that, run: {command} --wake-ports PORTS"
     yield from map(sanitize_message, describe_shares(installation.client, slot, ip))
 
 

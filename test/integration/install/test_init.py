@@ -575,9 +575,11 @@ def test_dialogue_adds_a_machine_that_is_only_woken(lab):
             ("Name of the machine", name),
             ("Number", "wol+none"),
             ("Watts", ""),
+            ("Which ports", "none"),
             *PASTE,
             ("Apply", ""),
             flags=["--set=wakeOnLan.mac=52:54:00:81:00:02"],
+            common_ports={service.getsockname()[1]: "SSH"},
         )
     assert "first suspend it" in screen
     assert lab.slots_in_file()[name]["power"].keys() == {"startup"}

@@ -65,7 +65,8 @@ def nas_flags(lab):
 
     def flags(machine, power=("--power=wol+ssh", "--set=wakeOnLan.mac=52:54:00:82:00:01")):
         ssh = ["--set=ssh.host=localhost", f"--set=ssh.port={machine.port}"]
-        return [f"{lab.pool}-nas", "--address={}:{}".format(*service.getsockname()), "--watts=9", *ssh, *power]
+        address = "--address={}:{}".format(*service.getsockname())
+        return [f"{lab.pool}-nas", address, "--watts=9", "--wake-ports=none", *ssh, *power]
 
     with socket.create_server((f"127.0.82.{next(NUMBERS)}", 0)) as service:
         yield flags

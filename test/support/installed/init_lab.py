@@ -16,6 +16,13 @@ from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 COMMAND = [sys.executable, "-m", "homelab_autoscaler.cli", "init"]
 NO_CHECK = "--no-activity-check"
 PASTE = (("Run it on", "n"), ("Press Enter", ""))
+WITH_PORTS = """
+import runpy
+from homelab_autoscaler.cli.init.wake_ports import COMMON_PORTS
+COMMON_PORTS.clear()
+COMMON_PORTS.update({})
+runpy.run_module("homelab_autoscaler.cli", run_name="__main__")
+"""
 
 
 class Lab:
@@ -61,8 +68,12 @@ class Lab:
         command = [*COMMAND[:-1], "doctor", "--no-probe", "--output=json", f"--kubeconfig={self.cluster.kubeconfig}"]
         return json.loads(subprocess.run(command, capture_output=True, text=True, check=False).stdout)
 
-    def init_in_terminal(self, *dialogue, flags=(), **options):
-        return run_in_terminal([*self._command, *self.pool_flags, *flags], dialogue, cwd=self.folder, **options)
+    def init_in_terminal(self, *dialogue, flags=(), common_ports=None, **options):
+        """`common_ports` replaces the ports that `init` tries, so that it reaches no other server of this computer."""
+        command = self._command
+        if common_ports:
+            command = [sys.executable, "-c", WITH_PORTS.format(common_ports), *command[command.index("init") :]]
+        return run_in_terminal([*command, *self.pool_flags, *flags], dialogue, cwd=self.folder, **options)
 
     def talosconfig(self, role):
         (self.folder / role).write_text(TalosMachine(self.folder, role=role).talosconfig())
