@@ -10,11 +10,14 @@ import shlex
 import subprocess
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import pytest
 import yaml
-from environments.guest import boot_id, qemu_state, run_setup_script
+from environments.cluster import KUBECTL
+from environments.guest import boot_id, qemu_state, run_setup_script, wait_for_syns_to_watcher
 from environments.machines import set_power_manually
 from environments.pool import JOBS, SECRETS
 from environments.workload import NAMESPACE
@@ -25,6 +28,7 @@ from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.power.activity import SCRIPT_PATH
 from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.slot.activity_record import ActivityRecord
+from homelab_autoscaler.slot.connection_record import ConnectionRecord
 
 pytestmark = [pytest.mark.vm, pytest.mark.timeout(0)]
 
@@ -47,6 +51,14 @@ ls /run/e2e-mount/films
 ctr -n k8s.io run -d $(ctr -n k8s.io images ls -q | grep /pause:) e2e-$$
 """
 """The guest is also the client of an idle NFS mount. /srv/cold stands for a disk that has spun down."""
+ENABLE_SERVERS = """
+mkdir -p /srv/share; echo 'a sunset' >/srv/share/photo
+printf '%s\\n' '[global]' 'map to guest = bad user' '[share]' 'path = /srv/share' 'guest ok = yes' >/etc/samba/smb.conf
+echo 'server { root /srv/share; }' >/etc/nginx/sites-enabled/default
+systemctl --quiet enable --now smbd nginx; sync
+"""
+DOWNLOAD = "import sys, urllib.request as web; print(web.urlopen(sys.argv[1]).read().decode())"
+NET_ADMIN_AND_NET_RAW = "0000000000003000"
 BROADCAST = """
 import socket, sys, time
 sender = socket.socket(type=socket.SOCK_DGRAM)
@@ -81,7 +93,8 @@ def address(empty_pool, installation, cluster, nas):
         nas.power.cut_power(nas.name)
         cluster.until("the guest is off", lambda: not nas.is_on())
     nas.power.switch(nas.name, "on")
-    enable = [*shlex.split(nas.exec_command), "-nq", nas.name, "systemctl enable --now kubelet && sync"]
+    restore = "systemctl --quiet disable --now smbd nginx && systemctl enable --now kubelet && sync"
+    enable = [*shlex.split(nas.exec_command), "-nq", nas.name, restore]
     cluster.until("the kubelet is enabled", lambda: subprocess.call(enable) == 0)
     set_power_manually(nas, on=True)
 
@@ -131,13 +144,13 @@ def empty_file(path, size):
 
 @pytest.fixture
 def add_nas(address, nas, installation, tmp_path):
-    """Return a function that follows the page until the power test. Its arguments replace those of `wakeOnDemand`."""
+    """Return a function that follows the page until the power test, with flags for `init` and `wakeOnDemand`."""
 
-    def add(**wake_on_demand):
+    def add(*flags, **wake_on_demand):
         group, file = next(yaml.safe_load_all((EXAMPLE / "pool.yaml").read_text())), tmp_path / "pool.yaml"
         group["spec"]["wakeOnDemand"] |= wake_on_demand
         file.write_text(yaml.safe_dump(group))
-        flags = (f"--address={address}", "--pool=storage", f"--file={file}", "--power=wakeOnLan+ssh", "--apply")
+        flags += (f"--address={address}", "--pool=storage", f"--file={file}", "--power=wakeOnLan+ssh", "--apply")
         (upgrade,) = re.findall(r"helm upgrade .*\n.*", installation.command("init", nas.name, *flags, code=1))
         assert f"probes.allowed={{other.invalid,{address}}}" in upgrade
         subprocess.run(["sh", "-c", upgrade], cwd=ROOT, check=True)
@@ -196,6 +209,82 @@ def test_nas_wakes_for_a_backup_and_stays_on_during_a_copy(
 
     wait_until_off(pool, nas)
     assert (pool.commands(nas), nas.node()) == (["on", "on"], None)
+
+
+def watcher_pod(cluster):
+    """Return the watcher's pod, after checking its node and the capabilities of its process."""
+    (pod,) = cluster.items(f"/api/v1/namespaces/{names.WATCHER_NAMESPACE}/pods")
+    labels = cluster.get(f"/api/v1/nodes/{pod['spec']['nodeName']}")["metadata"]["labels"]
+    assert "node-role.kubernetes.io/control-plane" in labels
+    in_pod = ("exec", f"--namespace={names.WATCHER_NAMESPACE}", pod["metadata"]["name"], "--")
+    status = cluster.kubectl(*in_pod, "cat", "/proc/1/status").stdout
+    assert re.findall(r"Cap(?:Prm|Eff|Bnd):\s+(\w+)", status) == [NET_ADMIN_AND_NET_RAW] * 3
+    return pod
+
+
+def wait_until_watched(pool, nas, address):
+    """Wait until the NAS is off, and two of the operator's probes have reached the watcher without waking it."""
+    wait_until_off(pool, nas)
+    commands, request = pool.commands(nas), connection_record(pool, nas).request
+    wait_for_syns_to_watcher(nas, address, port=22, connections=2)
+    assert (pool.commands(nas), connection_record(pool, nas).request) == (commands, request)
+    assert (pool.phase(nas), qemu_state()) == ("off", "shutdown")
+
+
+def connection_record(pool, nas):
+    return ConnectionRecord.read(Node.from_json(pool.slot(nas)))
+
+
+def assert_wakes(pool, nas, installation, command, client):
+    """Run a command that reads the photo once while the NAS is off, and again after the boot."""
+    started_at = time.monotonic()
+
+    def attempt():
+        result = subprocess.run(command, input="", capture_output=True, text=True, timeout=300, check=False)
+        return result.stdout + result.stderr, time.monotonic() - started_at
+
+    with ThreadPoolExecutor() as threads:
+        first = threads.submit(attempt)
+        nas.cluster.until("the connection has started the NAS", lambda: qemu_state() == "running")
+        report(f"{client}: powered on after {time.monotonic() - started_at:.1f} s")
+        assert client in installation.command("explain", nas.name)
+        nas.cluster.until("the NAS is ready", lambda: pool.phase(nas) == "ready")
+        report(f"ready after {time.monotonic() - started_at:.1f} s")
+        # Whether the first attempt succeeds depends on the client's timeout and on the speed of the boot.
+        report("the first attempt printed {!r} after {:.1f} s".format(*first.result()))
+    nas.run("systemctl is-system-running --wait || true")
+    assert "a sunset" in attempt()[0]
+
+
+def test_connection_from_the_lan_or_from_a_pod_wakes_nas(
+    add_nas, address, nas, empty_pool, installation, cluster, e2e_environment
+):
+    pool = empty_pool
+    nas.run(ENABLE_SERVERS)
+    add_nas("--wake-ports=22,80,445", idleTimeout="1m")  # The operator probes port 22.
+    nas.run(SHORTEN_WINDOW)
+    installation.command("power", "test", nas.name, "--yes")
+    watcher, pods = watcher_pod(cluster), f"/api/v1/namespaces/{NAMESPACE}/pods"
+    container = {"name": "client", "image": e2e_environment.image, "command": ["sh"], "stdin": True}
+    spec = {"nodeName": watcher["spec"]["nodeName"], "containers": [container], "terminationGracePeriodSeconds": 0}
+    cluster.create(pods, {"metadata": {"name": "client"}, "spec": spec})
+    cluster.until("the pod runs", lambda: cluster.get(f"{pods}/client")["status"]["phase"] == "Running")
+
+    wait_until_watched(pool, nas, address)
+    assert f"a connection to port 22 or 80 or 445 of {address} wakes" in installation.command("doctor")
+    this_computer = urlsplit(e2e_environment.power_url).hostname
+    smbclient = ["smbclient", "-N", f"//{address}/share", "-c", "get photo -"]
+    assert_wakes(pool, nas, installation, smbclient, f"{this_computer}, port 445")
+
+    wait_until_watched(pool, nas, address)
+    in_pod = [KUBECTL, "exec", f"--namespace={NAMESPACE}", "client", "--", "python", "-c", DOWNLOAD]
+    assert_wakes(
+        pool, nas, installation, [*in_pod, f"http://{address}/photo"], f"{watcher['status']['hostIP']}, port 80"
+    )
+
+    wait_until_off(pool, nas)
+    assert pool.commands(nas) == ["on"] * 3
+    assert watcher_pod(cluster)["status"]["containerStatuses"][0]["restartCount"] == 0
 
 
 def test_stream_and_upload_keep_nas_on_until_they_end(add_nas, address, nas, empty_pool, installation, tmp_path):

@@ -11,12 +11,13 @@ from rich.console import Console
 from environments import workload
 from environments.cluster import KubectlCluster
 from environments.pool import CLAIMS, GROUPS, JOBS, RECLAIMS, SCHEDULES, SLOTS, E2EPool
+from homelab_api.names import WATCHER_NAMESPACE
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_simulation.demo import summary
 
 _AGENT_NAMESPACE = "homelab-autoscaler-agent"
-_NAMESPACES = (OPERATOR_NAMESPACE, POOLS_NAMESPACE, _AGENT_NAMESPACE, workload.NAMESPACE)
+_NAMESPACES = (OPERATOR_NAMESPACE, POOLS_NAMESPACE, _AGENT_NAMESPACE, WATCHER_NAMESPACE, workload.NAMESPACE)
 # Leave out Secrets and unrelated namespaces, because users may share the output folder.
 _OBJECTS = {
     "groups": [GROUPS],
@@ -28,7 +29,8 @@ _OBJECTS = {
     "nodes": ["/api/v1/nodes"],
     "pods": [f"/api/v1/namespaces/{name}/pods" for name in _NAMESPACES],
     "events": [f"/api/v1/namespaces/{name}/events" for name in _NAMESPACES],
-    "configmaps": [f"/api/v1/namespaces/{OPERATOR_NAMESPACE}/configmaps"],  # Includes Cluster Autoscaler's status.
+    # These include Cluster Autoscaler's status and the watcher's reports.
+    "configmaps": [f"/api/v1/namespaces/{name}/configmaps" for name in (OPERATOR_NAMESPACE, WATCHER_NAMESPACE)],
     "deployments": [f"/apis/apps/v1/namespaces/{name}/deployments" for name in _NAMESPACES],
     "budgets": [f"/apis/policy/v1/namespaces/{workload.NAMESPACE}/poddisruptionbudgets"],
     "leases": [
@@ -57,6 +59,6 @@ def save_artifacts(cluster: KubectlCluster, folder: Path, files: dict[str, str])
         for body in bodies:
             body["metadata"].pop("managedFields", None)
         (folder / f"{name}.yaml").write_text(yaml.safe_dump_all(bodies))
-    for namespace in (OPERATOR_NAMESPACE, POOLS_NAMESPACE, _AGENT_NAMESPACE):
+    for namespace in (OPERATOR_NAMESPACE, POOLS_NAMESPACE, _AGENT_NAMESPACE, WATCHER_NAMESPACE):
         for name, text in cluster.logs(namespace).items():
             (folder / name).write_text(text)

@@ -1,7 +1,9 @@
 """The QEMU guest of `make e2e-vm`: what QEMU reports about it, its BMC, and the measurement of a wake."""
 
+import contextlib
 import itertools
 import re
+import socket
 import subprocess
 import time
 from pathlib import Path
@@ -12,7 +14,9 @@ from installed.cluster import ROOT
 
 from environments.machines import Machine
 from environments.workload import Workload
+from homelab_autoscaler.connections.watcher import frames
 from homelab_autoscaler.power.activity import SCRIPT_PATH
+from homelab_autoscaler.util.own_traffic import is_placeholder
 
 _POWER = ROOT / "hack/kind/vm/power"
 _CHASSIS_SCRIPT = f"""#!/bin/sh
@@ -42,6 +46,23 @@ def run_setup_script(guest: Machine, init_output: str) -> None:
     (script,) = re.findall(r"(?ms)^sudo sh .*?^EOF$", init_output)
     assert guest.run(script).endswith("Setup complete.\n")
     guest.run(f"sed -i s/^TIME_LIMIT=.*/TIME_LIMIT=30/ {SCRIPT_PATH}")
+
+
+def wait_for_syns_to_watcher(guest: Machine, address: str, *, port: int, connections: int) -> None:
+    """Capture frames in the namespace of the cluster until so many connections have gone to the watcher."""
+    client_ports = set()
+    with socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.htons(socket.ETH_P_ALL)) as tap:
+
+        def has_seen_enough():
+            with contextlib.suppress(BlockingIOError):
+                while True:
+                    syn = frames.parse(tap.recv(2**16))
+                    is_for_port = isinstance(syn, frames.Syn) and (str(syn.address), syn.port) == (address, port)
+                    if is_for_port and is_placeholder(syn.destination):
+                        client_ports.add(syn.client_port)
+            return len(client_ports) >= connections
+
+        guest.cluster.until(f"{connections} connections to port {port} have gone to the watcher", has_seen_enough)
 
 
 class GuestBmc(IpmiBmc):
