@@ -53,6 +53,7 @@ class LanClient:
         due_at: The time of its next attempt.
         attempts: The number of its attempts so far.
         tried_at: The time of its last attempt.
+        intercepted_at: When the watcher last received its SYN in place of the machine.
         connected_at: When it last got a connection.
     """
 
@@ -64,6 +65,7 @@ class LanClient:
     due_at: float = -math.inf
     attempts: int = 0
     tried_at: float = -math.inf
+    intercepted_at: float = -math.inf
     connected_at: float = -math.inf
 
     @property
@@ -79,14 +81,12 @@ class Segment:
     Attributes:
         name: The machine's name.
         proxy: The running watcher's proxy for the machine, or None.
-        missed: The time, the client and the port of each SYN that the watcher received in place of the machine.
     """
 
     name: str
     presence: Presence = Presence.ABSENT
     clients: list[LanClient] = field(default_factory=list)
     proxy: AddressProxy | None = None
-    missed: list[tuple[float, str, int]] = field(default_factory=list)
     _now: float = -math.inf
 
     @property
@@ -128,7 +128,7 @@ class Segment:
         question = Arp(_CLIENT_MAC, BROADCAST, False, _CLIENT_MAC, source, NO_MAC, address)
         for answer in proxy.receive(question, self._now):
             if isinstance(answer, Arp) and answer.sender_mac == proxy.placeholder:
-                self.missed.append((self._now, client.address, client.port))
+                client.intercepted_at = self._now
                 syn = Syn(_CLIENT_MAC, answer.sender_mac, source, _source_port(client), address, client.port)
                 self._perform(proxy, proxy.receive(syn, self._now))
 

@@ -163,6 +163,7 @@ class VirtualCluster:
         plane: The API server and the Kubernetes controllers.
         reported: The Events that the operator has recorded.
         ups: The UPS of every pool that has `spec.ups`.
+        connections: What a `VirtualWatcher` has reported. See `RunHistory`.
         assembly: The controller options that the next `start` uses.
     """
 
@@ -191,6 +192,7 @@ class VirtualCluster:
         self.create_operator: Callable[..., VirtualOperator] = VirtualOperator
         self.ups = FakeUps(self.time.now)
         self.prober = FakeProber(self.room, self.time.now)
+        self.connections: dict[str, list[tuple[datetime, set[tuple[str, int]]]]] = {}
         self.assembly = ControllerOptions(
             namespace=NAMESPACE,
             own_namespace=NAMESPACE,

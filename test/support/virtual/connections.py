@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 from homelab_api import names
 from homelab_api.core import Namespace
-from homelab_autoscaler.connections.messages import TARGETS
+from homelab_autoscaler.connections.messages import REPORTS, TARGETS, WatcherReport
 from homelab_simulation.lan import LanClient, Presence
-from homelab_simulation.watcher import SimulatedWatcher
+from homelab_simulation.watcher import NODE, SimulatedWatcher
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
@@ -110,6 +110,16 @@ class VirtualWatcher:
     def _on_write(self, change: Change) -> None:
         if change.collection == "/configmaps" and change.stored.key.name == TARGETS:
             self._changed.set()
+        elif change.collection == "/configmaps" and change.stored.key.name == REPORTS:
+            self._record(WatcherReport.parse(change.stored.load().get("data", {}).get(NODE, "")) or WatcherReport())
+
+    def _record(self, report: WatcherReport) -> None:
+        series = {key.partition(".")[2]: machine.series for key, machine in report.machines.items()}
+        for name in {*series, *self._cluster.connections}:
+            connections = {(str(entry.client), entry.port) for entry in series.get(name, ())}
+            history = self._cluster.connections.setdefault(name, [])
+            if not history or history[-1][1] != connections:
+                history.append((self._cluster.time.now(), connections))
 
     async def _run(self) -> None:
         cluster = self._cluster

@@ -29,6 +29,7 @@ from homelab_api.core import Secret
 from homelab_api.v2alpha1.pod import MIN_JOB_TTL
 from homelab_autoscaler.provider.errors import CallError
 from virtual.cluster import NAMESPACE, VirtualCluster
+from virtual.connections import VirtualWatcher
 from virtual.daemon_sets import DaemonSet
 from virtual.drivers import redfish_slot_spec
 from virtual.operator import OperatorKilled
@@ -120,6 +121,7 @@ class FaultyCluster(VirtualCluster):
             requests=[write for injector in self.injectors for write in injector.writes],
             on_battery=self.ups.on_battery,
             probes=self.prober.results,
+            connections=self.connections,
             logs=[event.message for event in self.reported],
             **details,
         )
@@ -136,6 +138,8 @@ class VirtualPool(PoolClient):
     """A pool client whose waits advance virtual time and restart a killed operator."""
 
     short_delay = 10
+    watcher: VirtualWatcher
+    """Only in scenarios whose slot has `wakeOnConnection`."""
 
     def __init__(self, cluster: FaultyCluster) -> None:
         self.clock = cluster.clock
@@ -279,10 +283,13 @@ class VirtualRunner:
                 Secret, {**secret, "data": Secret.encode({"password": CANARY_PASSWORD.encode()})}, NAMESPACE
             )
             cluster.apply_group(**scenario.group)
+            add_machine = cluster.add_standalone_machine if scenario.slot.get("standalone") else cluster.add_machine
+            if scenario.slot.get("wakeOnConnection"):
+                pool.watcher = VirtualWatcher(cluster)
+                add_machine = pool.watcher.add_machine
             cluster.start()
             first_injector = cluster.injectors[0]
             first_injector.choose = choose
-            add_machine = cluster.add_standalone_machine if scenario.slot.get("standalone") else cluster.add_machine
             add_machine(
                 MACHINE, slot=_slot_spec(scenario), **{"boot_seconds": boot_seconds_for(scenario), **scenario.machine}
             )

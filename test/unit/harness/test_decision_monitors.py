@@ -416,6 +416,13 @@ def run_pod(history, **metadata):
     return history.put("pod", "app", by="", spec={"nodeName": "node-m"}, **metadata)
 
 
+def connected(client="192.0.2.20", port=445, ended_for=0):
+    history = HistoryBuilder()
+    history.put("slot", "m", by="", spec={"wakeOnConnection": {"ports": [445], "ignoreClients": ["192.0.2.8/30"]}})
+    history.connections += [(history.now, {(client, port)}), (history.wait(1).now, set())]
+    return operators_claim(history.wait(ended_for).put("group", "pool", by="").wait(20), "Connection")
+
+
 @cases(
     violations={
         **{
@@ -427,12 +434,17 @@ def run_pod(history, **metadata):
         ),
         "on that the operator wrote": operators_claim(HistoryBuilder().store(by=MANAGER, on={}), "Manual"),
         "pod ended before the claim": operators_claim(without_pod().wait(20), "WakeOnDemand"),
+        "connection from the internet": connected("11.0.0.1"),
+        "connection from an ignored client": connected("192.0.2.9"),
+        "connection to another port": connected(port=80),
+        "connection long ago": connected(ended_for=1400),
         "on is missing": operators_claim(HistoryBuilder()).store(on={}).wait(130),
         "window is missing": operators_claim(in_window()).wait(130),
         "deleted schedule is dropped late": without_schedule().wait(130).delete("claim", "c"),
     },
     valid={
         "shared with a user": listing(operators_claim(HistoryBuilder()).store(on={}), "Manual").wait(130),
+        "connection": connected(ended_for=600).wait(130),
         "idle timeout": operators_claim(without_pod(), "WakeOnDemand").wait(130),
         "deleted schedule is dropped in time": without_schedule().wait(60).delete("claim", "c").wait(130),
         "window after a user's deletion": operators_claim(

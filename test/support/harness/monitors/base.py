@@ -58,6 +58,7 @@ class RunHistory:
         hidden: Each (machine, start, end) in which a person had unplugged or was rebooting a machine. From the network,
             such a machine cannot be told from one that is off.
         probes: The time and the result of every probe, by machine.
+        connections: When the watcher's stored report changed, and each (client, port) that it then listed, by machine.
         logs: Log lines of the managers.
         fault_at: When the fault was injected, or None.
         ended_at: When the scenario finished, or None if it did not.
@@ -74,6 +75,7 @@ class RunHistory:
     on_battery: Sequence[tuple[datetime, bool]] = ()
     hidden: Sequence[tuple[str, datetime, datetime]] = ()
     probes: Mapping[str, Sequence[tuple[datetime, ProbeState]]] = field(default_factory=dict)
+    connections: Mapping[str, Sequence[tuple[datetime, set[tuple[str, int]]]]] = field(default_factory=dict)
     logs: Sequence[str] = ()
     fault_at: datetime | None = None
     ended_at: datetime | None = None

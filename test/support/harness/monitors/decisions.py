@@ -28,6 +28,7 @@ from harness.monitors.ground_truth import (
     boot_window,
     dependents_of,
     group_of,
+    idle_timeout,
     is_forced_by_user,
     is_forced_off,
     is_frozen,
@@ -54,7 +55,6 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
 _REQUEST_KINDS: Final = frozenset({"claim", "schedule", "group", "reclaim"})
-_DEFAULT_IDLE_TIMEOUT: Final = "10m"
 _DEFAULT_KEEP_FOR: Final = timedelta(hours=2)
 
 
@@ -150,8 +150,7 @@ class KeptOnAfterBoot(UnsuspendMonitor):
 
     def _time_after_boot(self, slot: str, state: ReplayState) -> timedelta:
         pool = (group_of(slot, state) or {}).get("spec", {})
-        idle_timeout = parse_duration(pool.get("wakeOnDemand", {}).get("idleTimeout", _DEFAULT_IDLE_TIMEOUT))
-        grace = idle_timeout if has_check(slot, state) else timedelta()
+        grace = idle_timeout(slot, state) if has_check(slot, state) else timedelta()
         if not self._starts[slot].is_outside or self.has_owner(slot, state) or state.claims(slot):
             return grace
         if keep_for := (pool.get("manualPowerOn") or {}).get("keepFor"):

@@ -218,6 +218,12 @@ def boot_window(slot: str, state: ReplayState) -> timedelta:
     return timedelta(seconds=state.history.settings.boot_window(limit and parse_duration(limit)))
 
 
+def idle_timeout(slot: str, state: ReplayState) -> timedelta:
+    """Return the idle timeout of the slot's pool, which also has one without `wakeOnDemand`."""
+    pool = (group_of(slot, state) or {}).get("spec", {})
+    return parse_duration(pool.get("wakeOnDemand", {}).get("idleTimeout", "10m"))
+
+
 def is_wake(command: PowerCommand, state: ReplayState) -> bool:
     """Return whether a wake Job has sent the command."""
     return command.sender in state.known_jobs and job_type(state.known_jobs[command.sender]) == names.JOB_TYPE_WAKE

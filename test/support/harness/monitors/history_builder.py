@@ -41,6 +41,7 @@ class HistoryBuilder:
         self.on_battery: list[tuple[datetime, bool]] = []
         self.hidden: list[tuple[str, datetime, datetime]] = []
         self.probes: list[tuple[datetime, ProbeState]] = []
+        self.connections: list[tuple[datetime, set[tuple[str, int]]]] = []
         self.logs: list[str] = []
         self.fault_at: datetime | None = None
         self._objects: dict[tuple[str, str], JsonObject] = {}
@@ -199,6 +200,7 @@ class HistoryBuilder:
             on_battery=self.on_battery,
             hidden=self.hidden,
             probes={"m": self.probes},
+            connections={"m": self.connections},
             logs=self.logs,
             fault_at=self.fault_at,
             ended_at=ended_at,

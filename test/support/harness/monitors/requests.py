@@ -32,7 +32,7 @@ from harness.monitors.ground_truth import (
 )
 from harness.monitors.power import is_deleted
 from harness.monitors.user_requests import read_record, request_ends, sources_of
-from harness.monitors.wakes import has_workload, may_wake_on_demand
+from harness.monitors.wakes import has_workload, may_wake_for_connection, may_wake_on_demand
 from harness.record import ObjectChange
 from homelab_api import names
 from homelab_autoscaler.slot.requests import ENDED_SCRIPTS
@@ -193,6 +193,7 @@ def _possible_sources(slot: str, at: datetime, state: ReplayState) -> set[str]:
     rollouts = RolloutRecord.parse(annotations(body).get(RolloutRecord.annotation, ""))
     evidence = {
         "Adopt": read_record(body).adopted,
+        "Connection": may_wake_for_connection(slot, at, state),
         "Dependency": any(state.claims(name) or state.is_on(name) for name in dependents_of(slot, state)),
         "IncreaseSize": has_workload(slot, state),
         "ManualPowerOn": state.is_on(slot) or node_ready(slot, state) in {"True", "False"},

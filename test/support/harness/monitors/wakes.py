@@ -1,5 +1,6 @@
-"""Monitors for wake on demand and maintenance wake."""
+"""Monitors for wake on demand, wake on connection and maintenance wake."""
 
+from ipaddress import ip_address, ip_network
 from typing import TYPE_CHECKING, Final
 
 from harness.monitors.base import (
@@ -17,7 +18,7 @@ from harness.monitors.base import (
     requests_machine,
 )
 from harness.monitors.decisions import needs_eviction
-from harness.monitors.ground_truth import GroundTruthMonitor, group_of, is_shed, node_of
+from harness.monitors.ground_truth import GroundTruthMonitor, boot_window, group_of, idle_timeout, is_shed, node_of
 from harness.record import ObjectChange
 from homelab_api import names
 from homelab_api.v2alpha1 import Maintenance
@@ -87,6 +88,19 @@ def may_wake_on_demand(slot: str, state: ReplayState) -> bool:
     pending = (pod for pod in state.all("pod") if not pod["spec"].get("nodeName") and _pinned_to(pod) in hostnames)
     is_awaited = not state.is_standalone(slot) and any(map(_is_running_workload, pending))
     return bool(spec.get("minSize") or is_awaited or has_workload(slot, state) or _pods_that_name(slot, state))
+
+
+def may_wake_for_connection(slot: str, at: datetime, state: ReplayState) -> bool:
+    """Return whether the watcher has listed an accepted connection within a boot window and an idle timeout."""
+    if (spec := state.slot_spec(slot).get("wakeOnConnection")) is None:
+        return False
+    since, found = at - boot_window(slot, state) - idle_timeout(slot, state), set()
+    for reported_at, connections in state.history.connections.get(slot, ()):
+        if reported_at <= at:
+            found = found | connections if reported_at > since else connections
+    ignored = [ip_network(entry, strict=False) for entry in spec.get("ignoreClients", ())]
+    clients = (ip_address(client) for client, port in found if port in spec["ports"])
+    return any(not client.is_global and not any(client in network for network in ignored) for client in clients)
 
 
 def has_workload(slot: str, state: ReplayState) -> bool:

@@ -13,11 +13,13 @@ from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call
 from homelab_api.v2alpha1.pod import MIN_JOB_TTL
 from homelab_autoscaler.slot.activity_record import ActivityRecord
+from homelab_autoscaler.slot.connection_record import ConnectionRecord
 
 if TYPE_CHECKING:
     from virtual.runner import VirtualPool
 
 _HOST: Final = "lab-h"
+_ECHO_SECONDS: Final = 370
 
 
 def standalone_claim_cycle(pool: VirtualPool, machine: str) -> None:
@@ -86,6 +88,24 @@ def load_is_measured(pool: VirtualPool, machine: str) -> None:
     assert pool.power(machine) == "up"
 
 
+def connection_wakes_machine(pool: VirtualPool, machine: str) -> None:
+    """A TV wakes the machine. A mount that reconnects is ignored before and after that, until the watcher dies."""
+
+    def is_mount_ignored() -> bool:
+        return bool(ConnectionRecord.read(pool.slot(machine)).ignored)
+
+    pool.watcher.connect(machine, "192.0.2.30", every=3)
+    pool.until("the mount is ignored", is_mount_ignored)
+    pool.settle(_ECHO_SECONDS)
+    pool.watcher.connect(machine, name="tv.lan")
+    pool.until("ready", lambda: pool.slot(machine).status.phase == "ready")
+    pool.until("the power-off", lambda: pool.power(machine) == "off")
+    pool.until("the mount is ignored again", is_mount_ignored)
+    pool.watcher.kill()
+    pool.until("the report expires", lambda: not is_mount_ignored())
+    pool.settle(MIN_JOB_TTL)  # Otherwise the check's Jobs would expire in only some runs.
+
+
 def pod_wakes_host_and_guest(pool: VirtualPool, machine: str) -> None:
     """A pending pod boots the host and then its guest. They stop in the opposite order."""
     create_pending_pod(pool.client, "job", pool.namespace)
@@ -148,6 +168,7 @@ STANDALONE_SCENARIOS: Final = (
     _scenario(wake_only, slot={"standalone": True, "shutdownPodSpec": None}),
     _scenario(mount_wakes_machine, before=_add_worker),
     _scenario(load_is_measured, before=_add_worker),
+    _scenario(connection_wakes_machine, slot=_STANDALONE | {"wakeOnConnection": True}),
     _with_host(pod_wakes_host_and_guest, before=_add_host, group=_ON_DEMAND | {"template": {"capacity": CAPACITY}}),
     _with_host(power_cut_with_other_guest, before=_boot_with_host, group={"ups": UPS_SPEC}),
 )

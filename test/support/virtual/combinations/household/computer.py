@@ -14,6 +14,7 @@ from virtual.combinations.household.world import BOOT_WINDOW, SILENT_SECONDS, Pe
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from homelab_simulation.machines.machine import Machine
+    from virtual.combinations.household.clients import Client, Visit
     from virtual.combinations.household.script import Script
     from virtual.combinations.household.world import World
 
@@ -65,17 +66,21 @@ class Pod:
 
 @dataclass(frozen=True)
 class Display:
-    """What `status` shows about a machine.
+    """What `status` and `explain` show about a machine.
 
     Attributes:
         status: The column STATUS.
         text: The reason next to it.
         causes: The name of each request, delay and condition that is shown, such as `Manual` or `InUse`.
+        connection: The client and the port of the connection that wakes it.
+        ignored: The same for each connection that is ignored.
     """
 
     status: str = ""
     text: str = ""
     causes: frozenset[str] = frozenset()
+    connection: tuple[str, int] | None = None
+    ignored: frozenset[tuple[str, int]] = frozenset()
 
 
 @dataclass(eq=False)
@@ -101,6 +106,9 @@ class Computer:
         foreign_guest_since: When the person started a guest without a slot, if that is running.
         answered_in_use: The last answer of its activity check reported the current use.
         check_failed: The last run of its activity check gave no answer.
+        clients: What can connect to it, if it has `wakeOnConnection`.
+        visit: The person's current try to use it from a client.
+        planned_uses: For each later visit, the seconds for which the machine is off before it.
 
         on_until: The end of the mode `on`.
         off_until: The end of the mode `off`. At most one of the two is in the future.
@@ -142,7 +150,7 @@ class Computer:
 
         node: Its Node, of which the judges read only what the scheduler reads.
         pods: The pods that need it, by name.
-        display: What the user sees. Only the rule about the reason that is shown may read this.
+        display: What the user sees. Only the rules about shown reasons and connections may read this.
     """
 
     world: World
@@ -171,6 +179,9 @@ class Computer:
     foreign_guest_since: float | None = None
     answered_in_use: bool = False
     check_failed: bool = False
+    clients: list[Client] = field(default_factory=list)
+    visit: Visit | None = None
+    planned_uses: list[float] = field(default_factory=list)
 
     # What the person has asked for
     on_until: float = -math.inf

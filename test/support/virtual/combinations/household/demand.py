@@ -6,12 +6,14 @@ Some cases are in doubt. So `is_wanted` tells when the operator must act, and `m
 import math
 from typing import TYPE_CHECKING, Final
 
+from virtual.combinations.household.clients import Kind
 from virtual.combinations.household.computer import to_seconds
 from virtual.combinations.household.world import BOOT_WINDOW, SILENT_SECONDS, Period
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from virtual.combinations.household.clients import Client
     from virtual.combinations.household.computer import Computer, Pod
 
 UPS_SECONDS: Final = 15
@@ -26,6 +28,8 @@ _OWNER_ABSENT_SECONDS: Final = 420 + SILENT_SECONDS
 _CHECK_SECONDS: Final = 900
 """Until two activity checks in a row have answered idle."""
 _RESTORED_SECONDS: Final = 120
+_REPORTED_SECONDS: Final = 360
+"""How long the watcher reports a connection after the last attempt."""
 
 
 class Demand:
@@ -111,13 +115,25 @@ class Demand:
             return False
         return computer.off_until < computer.woken_at and self._world.now < computer.woken_at + BOOT_WINDOW
 
-    def _may_await_wake(self) -> bool:
-        """Return whether `wake` may still count. A response does not end it while the machine is shutting down."""
+    def _may_await_wake(self, asked_at: float, renewed_for: float = 0) -> bool:
+        """Return whether `wake` or a connection may still count. A response during a shutdown does not end it."""
         computer, world = self.computer, self._world
-        served_at = world.noticeable_at(max(computer.woken_at, computer.heartbeat.began_at)) + _FIRST_RESPONSE_SECONDS
+        served_at = world.noticeable_at(max(asked_at, computer.heartbeat.began_at)) + _FIRST_RESPONSE_SECONDS
         was_going_off = computer.heartbeat.began_at < computer.power_off_at < served_at
         has_responded = computer.heartbeat.last_at > served_at and not was_going_off
-        return not has_responded and world.now < world.noticeable_at(computer.woken_at) + BOOT_WINDOW
+        return not has_responded and world.now < world.noticeable_at(asked_at + renewed_for) + BOOT_WINDOW
+
+    def _may_await_connection(self) -> bool:
+        times = [each.intercepted_at for each in self.computer.clients if each.kind is not Kind.STRANGER]
+        return bool(times) and self._may_await_wake(max(times), _REPORTED_SECONDS)
+
+    def waking_client(self) -> Client | None:
+        """Return the client that is shown to wake the machine. Of two with the same address, prefer the active one."""
+        computer = self.computer
+        if computer.visit and computer.visit.client.key == computer.display.connection:
+            return computer.visit.client
+        shown = (each for each in computer.clients if each.key == computer.display.connection)
+        return max(shown, key=lambda each: each.intercepted_at, default=None)
 
     def _derived_requests(self) -> set[str]:
         computer = self.computer
@@ -145,7 +161,8 @@ class Demand:
         is_needed = any(each.may_be_wanted() or each.computer.has_ready_node for each in self.dependents)
         has_pods = computer.wakes_on_demand and bool(computer.pods)
         is_in_doubt = is_needed or has_pods or now < computer.on_until or self.may_be_restored
-        return is_in_doubt or self._may_await_wake() or bool(self.requests())
+        may_await_wake = self._may_await_wake(computer.woken_at) or self._may_await_connection()
+        return is_in_doubt or may_await_wake or bool(self.requests())
 
     # What overrules requests
 

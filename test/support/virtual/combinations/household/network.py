@@ -205,7 +205,7 @@ class Network(threading.local):
         computer = self._computer
         self._sent, self._unused_packet = True, None
         if not computer.machine.is_on:
-            self._household.judges[computer.name].availability.on_power_on_command(self._started_at)
+            self._household.on_power_on_command(computer, self._started_at)
             computer.power_on_at = self._cluster.seconds
             computer.was_shut_down = False
             computer.ordered_off = False

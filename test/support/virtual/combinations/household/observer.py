@@ -1,8 +1,10 @@
 """Copies the Nodes, the workloads' pods and the displayed status from the API server to each `Computer`."""
 
+import re
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
+from homelab_autoscaler.slot.connection_record import ConnectionRecord
 from kube_sandbox.apimachinery import objects
 from virtual.combinations.household.computer import Display, Pod
 
@@ -13,6 +15,7 @@ if TYPE_CHECKING:
     from virtual.combinations.household.person import Household
 
 TOLERATE_ALL: Final = [{"operator": "Exists"}]
+_CONNECTION: Final = re.compile(r"([\d.]+), port (\d+)")
 
 
 class Observer:
@@ -29,7 +32,7 @@ class Observer:
         elif change.collection == "/nodes" and (computer := self._computer_of_node(name)):
             self._on_node(computer, None if is_gone else change.stored.load())
         elif change.collection == f"{names.GROUP}/nodes" and (computer := self._computer_of_node(f"node-{name}")):
-            computer.display = _read_display(objects.status(change.stored.load()))
+            computer.display = _read_display(change.stored.load())
 
     def _computer_of_node(self, name: str | None) -> Computer | None:
         return next((each for each in self._household.machines if f"node-{each.name}" == name), None)
@@ -74,8 +77,9 @@ class Observer:
         )
 
 
-def _read_display(status: JsonObject) -> Display:
-    """Return what `status` shows. A condition counts only if its message is part of the displayed reason."""
+def _read_display(slot: JsonObject) -> Display:
+    """Return what `status` and `explain` show. A condition counts only if its message is part of the shown reason."""
+    status = objects.status(slot)
     conditions = {entry["type"]: entry for entry in status.get("conditions", ())}
     text = conditions.pop("Ready", {}).get("message", "")
     causes = {entry["source"] for entry in status.get("requests", ()) if not entry.get("overruledBy")}
@@ -84,4 +88,17 @@ def _read_display(status: JsonObject) -> Display:
         message = entry.get("message", "").rstrip(".")
         if message and message in text:
             causes |= {entry["type"], entry["reason"]}
-    return Display(status.get("displayStatus", ""), text, frozenset(causes))
+    return Display(status.get("displayStatus", ""), text, frozenset(causes), _waking(status), _ignored(slot))
+
+
+def _waking(status: JsonObject) -> tuple[str, int] | None:
+    for entry in status.get("requests", ()):
+        if entry["source"] == "Connection" and entry.get("wakes", True) and not entry.get("overruledBy"):
+            client, port = _CONNECTION.search(entry["requester"]).groups()
+            return client, int(port)
+    return None
+
+
+def _ignored(slot: JsonObject) -> frozenset[tuple[str, int]]:
+    record = ConnectionRecord.parse(objects.annotations(slot).get(ConnectionRecord.annotation, ""))
+    return frozenset(entry.connection.key for entry in record.ignored) if record else frozenset()

@@ -227,6 +227,10 @@ class Household(Homelab):
         self._sample()
         return True
 
+    def on_power_on_command(self, computer: Computer, job_began_at: float) -> None:
+        """Note that a driver powers on a machine that is off."""
+        self.judges[computer.name].on_power_on_command(job_began_at)
+
     # At the machine
 
     def press_button(self, computer: Computer, boot_seconds: float | None = None) -> str:

@@ -4,6 +4,7 @@ import random
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
+from virtual.combinations.household.connected import ConnectedHousehold
 from virtual.combinations.household.network import Network
 from virtual.combinations.household.person import STEP_SECONDS, Household, read_example
 from virtual.combinations.household.standalone import StandaloneHousehold
@@ -90,6 +91,15 @@ _STANDALONE_UNDO: Final = {
     StandaloneHousehold.repair_probe: 10,
     StandaloneHousehold.remove_sleep_timer: 1,
 }
+_CONNECTED: Final = {
+    ConnectedHousehold.use: 8,
+    ConnectedHousehold.start_mount_or_monitor: 10,
+    ConnectedHousehold.start_timer: 2,
+    ConnectedHousehold.start_stranger: 8,
+    ConnectedHousehold.stop_client: 2,
+    ConnectedHousehold.kill_watcher: 3,
+}
+"""The wind-down does not stop the clients, because the machine has to settle while they are running."""
 _OUTCOMES: Final = (
     "take-backs",
     "refusals",
@@ -112,12 +122,15 @@ class HouseholdScenario:
 
     def __init__(self, cluster: FaultyCluster, seed: int, example: str) -> None:
         household_type, self._usual, self._undo = Household, _USUAL, _UNDO
-        if any("probe" in body["spec"] for body in read_example(example)):
+        specs = [body["spec"] for body in read_example(example)]
+        if any("probe" in spec for spec in specs):
             household_type, self._usual, self._undo = (
                 StandaloneHousehold,
                 _USUAL | _STANDALONE,
                 _UNDO | _STANDALONE_UNDO,
             )
+        if any("wakeOnConnection" in spec for spec in specs):
+            household_type, self._usual = ConnectedHousehold, self._usual | _CONNECTED
         self.household = household_type(cluster, random.Random(f"household {seed}"))
         actions = [action.__name__ for action in self._usual | _OCCASIONAL | self._undo]
         self.household.counts.update(dict.fromkeys((*actions, *_OUTCOMES), 0))
@@ -196,6 +209,8 @@ class HouseholdScenario:
     def _has_settled(self, acted_at: float) -> bool:
         household, now = self.household, self._cluster.seconds
         if now < max(acted_at, household.world.operator_since) + _QUIET_SECONDS:
+            return False
+        if any(each.visit for each in household.machines):
             return False
         if now >= acted_at + _IDLE_SECONDS:  # A claim that has just ended is not stuck.
             return all(not each.drivers and now >= each.changed_at + _QUIET_SECONDS for each in household.machines)

@@ -49,19 +49,21 @@ class Period:
 
 @dataclass
 class World:
-    """The time, the mains power, and whether the operator is running.
+    """The time, the mains power, and whether the operator and the watcher are running.
 
     Attributes:
         battery_since: When the last power cut began.
         mains_since: When the last power cut ended. It is infinite during one.
         downtimes: The start and the end of each time in which the operator is down. The last end may be in the future.
             A crash is no downtime, because the operator restarts at once.
+        watcher_since: The end of the watcher's last downtime, which may be in the future.
     """
 
     clock: Callable[[], float]
     battery_since: float = -math.inf
     mains_since: float = -math.inf
     downtimes: list[tuple[float, float]] = field(default_factory=list)
+    watcher_since: float = -math.inf
 
     @property
     def now(self) -> float:
@@ -79,6 +81,10 @@ class World:
     @property
     def is_operator_running(self) -> bool:
         return self.now >= self.operator_since
+
+    @property
+    def is_watcher_running(self) -> bool:
+        return self.now >= self.watcher_since
 
     def noticeable_at(self, time: float) -> float:
         """Return the first time at which a running operator could notice what happened at `time`."""

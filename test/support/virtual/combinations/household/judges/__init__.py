@@ -1,12 +1,13 @@
 """Judges the harm that the operator does in a household. See docs/contributing/testing.md.
 
 The only inputs are the simulated world: the machines, the person's actions, the pods, the parts of a Node that the
-scheduler reads, and what `status` shows. This package must not import the operator, or copy its records.
+scheduler reads, and what `status` and `explain` show. This package must not import the operator, or copy its records.
 """
 
 from typing import TYPE_CHECKING
 
 from virtual.combinations.household.judges.availability import AvailabilityJudge
+from virtual.combinations.household.judges.connections import ConnectionJudge
 from virtual.combinations.household.judges.lost_work import LostWorkJudge
 from virtual.combinations.household.judges.waste import WasteJudge
 
@@ -27,6 +28,7 @@ class Judges:
         self.lost_work = LostWorkJudge(demand, self._report)
         self.availability = AvailabilityJudge(demand, self._report)
         self.waste = WasteJudge(demand, self._report)
+        self.connections = ConnectionJudge(demand, self._report)
         self._computer = demand.computer
 
     def sample(self) -> None:
@@ -34,11 +36,18 @@ class Judges:
         self.lost_work.sample()
         self.availability.sample()
         self.waste.sample()
+        self.connections.sample()
 
     def on_action(self) -> None:
         """Note that the person has done something, which explains further evictions and power cycles."""
         self.availability.on_action()
         self.waste.on_action()
+        self.connections.on_action()
+
+    def on_power_on_command(self, job_began_at: float) -> None:
+        """Check a power-on command that reaches a machine that is off."""
+        self.availability.on_power_on_command(job_began_at)
+        self.connections.on_power_on_command()
 
     def on_power_off_command(self) -> None:
         """Check a power-off command when it arrives, whether or not the machine obeys it."""

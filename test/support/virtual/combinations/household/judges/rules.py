@@ -23,10 +23,13 @@ class Rule(StrEnum):
     UNWANTED_POWER_ON = "unwanted power-on"
     REFUSED_REQUEST = "refused request"
     EVICTION_LOOP = "eviction loop"
+    MISSED_USE = "missed use"
 
     # Waste
     NO_TRUE_REASON = "no true reason"
     ENDLESS_CYCLE = "endless cycle"
+    WOKEN_AGAIN = "woken again"
+    WOKEN_BY_STRANGER = "woken by a stranger"
 
 
 type Report = Callable[[Rule, str], None]

@@ -50,6 +50,7 @@ class WasteJudge:
             "PowerTest": self._awaits_power_test,
             "ManualPowerOn": self._is_kept_after_boot,
             "Wake": self._is_kept_after_boot,
+            "Connection": self._has_just_booted,
             "Dependency": self._has_dependent,
             # Delays and conditions
             "JustBooted": self._has_just_booted,
