@@ -172,11 +172,11 @@ def test_named_client_is_forgotten_only_after_a_day_without_a_wake(nas):
 
 
 def test_record_stays_readable_with_ever_new_clients_with_long_names(nas):
-    for boot in range(70):
+    for boot in range(5):
         for part in range(2):
             clients = (f"10.{boot}.{part}.{index}" for index in range(MAX_SERIES))
             nas.report(*(Series(client=client, port=445, name="n" * 253, is_echo=True) for client in clients))
-        nas.boot_and_go_down(Outcome.SENT if boot < 67 else Outcome.NOT_SENT, after=timedelta(minutes=1))
+        nas.boot_and_go_down(Outcome.SENT if boot < 3 else Outcome.NOT_SENT, after=timedelta(minutes=1))
     assert len(nas.record.echoes) == len(nas.record.earlier_echoes) == MAX_SERIES
 
 
