@@ -112,11 +112,12 @@ class MachineReport(Message):
     mac: Mac | None = None
     problem: Problem | None = None
     other_mac: Mac | None = None
-    series: Annotated[tuple[Series, ...], Field(max_length=MAX_SERIES)] = ()
+    series: Annotated[tuple[Series, ...], Field(max_length=MAX_SERIES, fail_fast=True)] = ()
 
 
 class WatcherReport(Message):
     """One watcher's reports, by the key of their targets. `heartbeat` changes with each write."""
 
     heartbeat: str = ""
-    machines: dict[str, MachineReport] = Field(default_factory=dict)
+    # Without `fail_fast`, the errors in one forged report can take more memory than the operator has.
+    machines: dict[str, MachineReport] = Field(default_factory=dict, fail_fast=True)
