@@ -20,6 +20,12 @@ def target_key(namespace: str, name: str) -> str:
     return f"{namespace}.{name}"
 
 
+def split_target_key(key: str) -> tuple[str, str]:
+    """Return the namespace and the name in the result of `target_key`."""
+    namespace, _, name = key.partition(".")
+    return namespace, name
+
+
 def machine_address(slot: Node) -> IPv4Address | None:
     """Return the IPv4 address in the slot's probe, or else the one at which the probe last succeeded."""
     probed, status = slot.spec.probe.target if slot.spec.probe else None, slot.status.probe

@@ -4,6 +4,7 @@
 """
 
 from contextlib import suppress
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from homelab_api import names
@@ -14,7 +15,7 @@ from homelab_autoscaler.connections import conditions
 from homelab_autoscaler.connections.decisions import MAX_DAILY_WAKES, next_record
 from homelab_autoscaler.connections.messages import REPORTS, TARGETS
 from homelab_autoscaler.connections.reports import WatcherReports
-from homelab_autoscaler.connections.targets import build_target, target_key
+from homelab_autoscaler.connections.targets import build_target, machine_address, split_target_key, target_key
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.rules.silence import boot_window
@@ -35,7 +36,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from homelab_api.meta import Condition
-    from homelab_autoscaler.connections.messages import MachineReport, Target
+    from homelab_autoscaler.connections.messages import Target
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
@@ -56,14 +57,13 @@ class ConnectionReconciler:
         if snapshot is None:
             self._publish(key, None)
             if slot is not None and not slot.spec.unsupported_reason:
-                self._set_condition(slot, None)
-                patch_slot_records(deps.client, slot, ConnectionRecord.changes(slot, None))
+                self._update_slot(slot, ConnectionRecord(), None)
             return Result()
         target = build_target(snapshot.slot)
         obstacle = self._find_obstacle(target)
         self._publish(key, None if obstacle else target)
         if obstacle or target is None:
-            self._set_condition(snapshot.slot, obstacle)
+            self._update_slot(snapshot.slot, replace(ConnectionRecord.read(snapshot.slot), ignored=()), obstacle)
             return Result()
         return self._follow_report(snapshot, key, target)
 
@@ -90,36 +90,42 @@ class ConnectionReconciler:
             patch_metadata(deps.client, reports, {}, data=dict.fromkeys(stopped))
             return Result(deps.settings.requeue_delay)
         found, expires_at = self._reports.find(key, target), self._reports.expires_at
-        if not snapshot.is_left_alone and self._store_record(snapshot, target, found[1] if found else None):
-            return Result(deps.settings.requeue_delay)
-        if found:
-            self._set_condition(snapshot.slot, conditions.reported(target, found[1], node=found[0]))
+        slot, record = snapshot.slot, ConnectionRecord.read(snapshot.slot)
+        node, report = found or ("", None)
+        if not snapshot.is_left_alone:
+            window = boot_window(snapshot, deps.settings)
+            record = next_record(record, target, report, snapshot.boot, boot_window=window, now=snapshot.now)
+        if report is not None:
+            self._update_slot(slot, record, conditions.reported(target, report, node))
         elif expires_at is None:
-            self._set_condition(snapshot.slot, conditions.WATCHER_NOT_RUNNING)
+            self._update_slot(slot, record, conditions.WATCHER_NOT_RUNNING)
+        else:  # A watcher is about to see the target, or is being replaced.
+            self._store_record(slot, record)
         return Result() if expires_at is None else Result(expires_at - now)
 
-    def _store_record(self, snapshot: SlotSnapshot, target: Target, report: MachineReport | None) -> bool:
-        """Return whether the slot was patched."""
-        deps, slot = self._deps, snapshot.slot
-        old, window = ConnectionRecord.read(slot), boot_window(snapshot, deps.settings)
-        new = next_record(old, target, report, snapshot.boot, boot_window=window, now=snapshot.now)
-        if new == old or not patch_slot_records(deps.client, slot, new.changes_or_removal(slot)):
+    def _update_slot(self, slot: Node, record: ConnectionRecord, condition: Condition | None) -> None:
+        """Make one write, whose watch event causes the next. A `condition` of None is removed."""
+        if self._store_record(slot, record):
+            return
+        if condition is None:
+            self._deps.slot_status.set_conditions(slot, drop=[SlotCondition.WAKE_ON_CONNECTION_READY])
+        else:
+            self._deps.slot_status.set_conditions(slot, condition)
+
+    def _store_record(self, slot: Node, record: ConnectionRecord) -> bool:
+        """Return whether the slot was patched. Warn about a client that has become frequent."""
+        old = ConnectionRecord.read(slot)
+        if record == old or not patch_slot_records(self._deps.client, slot, record.changes_or_removal(slot)):
             return False
-        if set(new.frequent_clients) - set(old.frequent_clients) and old.request:
+        if old.request and set(record.frequent_clients) - set(old.frequent_clients):
             client = old.request.connection
             message = (
                 f"{client.client_label} has woken {slot.name} more than {MAX_DAILY_WAKES} times in a day. If a timer "
                 f"causes that, such as a backup or a library scan, add {client.client} to "
                 "spec.wakeOnConnection.ignoreClients of the slot"
             )
-            deps.recorder.event(slot, "Warning", events.FREQUENT_WAKES, message, dedupe=(message,))
+            self._deps.recorder.event(slot, "Warning", events.FREQUENT_WAKES, message, dedupe=(message,))
         return True
-
-    def _set_condition(self, slot: Node, condition: Condition | None) -> None:
-        if condition is not None:
-            self._deps.slot_status.set_conditions(slot, condition)
-        else:
-            self._deps.slot_status.set_conditions(slot, drop=[SlotCondition.WAKE_ON_CONNECTION_READY])
 
     def _publish(self, key: str, target: Target | None) -> None:
         """Store the target in the ConfigMap, or remove it for None."""
@@ -146,16 +152,20 @@ class ConnectionReconciler:
 def setup(manager: Manager, deps: ControllerDependencies) -> None:
     """Register the connections controller."""
 
-    def slots_in_use(_changed: object) -> Iterator[Request]:
-        return (Request(slot.namespace, slot.name) for slot in deps.cached.slots.list() if slot.spec.wake_on_connection)
+    def slots_in_use() -> Iterator[Node]:
+        return (slot for slot in deps.cached.slots.list() if slot.spec.wake_on_connection)
+
+    def slots_at_address_of(node: CoreNode) -> Iterator[Request]:
+        hosts = hosts_of_node(node)
+        return (Request(slot.namespace, slot.name) for slot in slots_in_use() if str(machine_address(slot)) in hosts)
 
     def slots_of_config_map(config_map: ConfigMap) -> Iterator[Request]:
-        yield from slots_in_use(config_map)
+        yield from (Request(slot.namespace, slot.name) for slot in slots_in_use())
         if config_map.name == TARGETS:  # A slot may have been deleted while the operator was down.
-            yield from (Request(namespace, name) for namespace, _, name in (k.partition(".") for k in config_map.data))
+            yield from (Request(*split_target_key(key)) for key in config_map.data)
 
     builder = ControllerBuilder(manager, "connections").for_(Node, namespace=deps.options.namespace)
     if deps.options.has_watcher:
         builder.watches(ConfigMap, slots_of_config_map, namespace=names.WATCHER_NAMESPACE)
-        builder.watches(CoreNode, slots_in_use)
+        builder.watches(CoreNode, slots_at_address_of)
     builder.complete(ErrorReporter(deps, ConnectionReconciler(deps)))

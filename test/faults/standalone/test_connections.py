@@ -1,5 +1,7 @@
 """A connection wakes a machine, and only use keeps it on. See docs/design/wake-on-connection.md."""
 
+from dataclasses import replace
+
 import pytest
 from virtual.cli import run_cli
 from virtual.cluster import NAMESPACE, VirtualCluster
@@ -140,6 +142,10 @@ def test_mount_does_not_undo_the_shutdown_of_a_person(cluster, watcher):
     shut_down(cluster)
     cluster.run(600)
     assert (job_commands(cluster), ignored(cluster)) == ([], {LAPTOP: "NotPoweredOff"})
+    cluster.assembly = replace(cluster.assembly, has_watcher=False)
+    cluster.restart()
+    cluster.run(5)
+    assert (ignored(cluster), readiness(cluster).reason) == ({}, "WatcherDisabled")
 
 
 def cut_power(cluster):
