@@ -9,13 +9,10 @@ from homelab_api.schema import Bounds, CelRule, ListType, pattern_rule
 
 MAX_PORTS: Final = 16
 MAX_IGNORED_CLIENTS: Final = 32
-_PORT_FIX: Final = "use a number from 1 to 65535"
 _OCTET: Final = "(25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])"
 
-_Port = Annotated[
-    int,
-    CelRule("self >= 1 && self <= 65535", f"not a port: {_PORT_FIX}", f"string(self) + ' is not a port: {_PORT_FIX}'"),
-]
+# The API server rejects a message with `string(self)` as too costly.
+_Port = Annotated[int, CelRule("self >= 1 && self <= 65535", "not a port: use a number from 1 to 65535")]
 _Range = Annotated[
     str,
     Bounds(max_length=64),

@@ -245,7 +245,6 @@ spec:
                       x-kubernetes-validations:
                       - rule: self >= 1 && self <= 65535
                         message: 'not a port: use a number from 1 to 65535'
-                        messageExpression: 'string(self) + '' is not a port: use a number from 1 to 65535'''
                     x-kubernetes-list-type: set
                     minItems: 1
                     maxItems: 16

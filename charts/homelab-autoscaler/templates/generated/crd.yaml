@@ -6555,7 +6555,6 @@ spec:
                         type: integer
                         x-kubernetes-validations:
                           - message: 'not a port: use a number from 1 to 65535'
-                            messageExpression: 'string(self) + '' is not a port: use a number from 1 to 65535'''
                             rule: 'self >= 1 && self <= 65535'
                       maxItems: 16
                       minItems: 1
