@@ -22,6 +22,7 @@ _CHECK_BY_CONDITION: Final[dict[str, DoctorCheck]] = {
     GroupCondition.UPS_UNREACHABLE: DoctorCheck.UPS,
     GroupCondition.UPS_BLOCKED: DoctorCheck.UPS,
     GroupCondition.INVALID_MAINTENANCE: DoctorCheck.MAINTENANCE,
+    SlotCondition.WAKE_ON_CONNECTION_READY: DoctorCheck.WAKE_ON_CONNECTION,
     SlotCondition.MAINTENANCE_BOOT_FAILED: DoctorCheck.MAINTENANCE,
     SlotCondition.MAINTENANCE_BLOCKED: DoctorCheck.MAINTENANCE,
 }

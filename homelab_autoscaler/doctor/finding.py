@@ -48,6 +48,7 @@ class DoctorCheck(StrEnum):
     SCHEDULE_PROVIDERS = "ScheduleProviders"
     WORKLOAD_CLUSTERS = "WorkloadClusters"
     WAKE_ON_DEMAND = "WakeOnDemand"
+    WAKE_ON_CONNECTION = "WakeOnConnection"
     UPS = "UPS"
     MAINTENANCE = "Maintenance"
     ROLLOUTS = "Rollouts"

@@ -1,4 +1,4 @@
-"""Removes credentials from the objects, events and logs of a bug report.
+"""Removes credentials, and the clients that connect to machines, from the objects, events and logs of a bug report.
 
 Fields in which users write commands or requests are masked completely, because a password can look like any word.
 """
@@ -13,6 +13,7 @@ from homelab_autoscaler.lifecycle.jobs.pod_problems import redact_command_line
 from homelab_autoscaler.power.redaction import REDACTED
 from homelab_autoscaler.power.request import COMMAND, PROBE_COMMAND
 from homelab_autoscaler.settings import CONFIGURABLE, ENV_PREFIX
+from homelab_autoscaler.slot.connection_record import ConnectionRecord
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
@@ -23,7 +24,10 @@ _QUOTABLE_FIELD: Final = re.compile(
     r"|meters\.verified)$"
 )
 """Matches the path of a value that a message may also quote."""
-_OPAQUE_FIELD: Final = re.compile(r"\.(bootstrapSpec|infrastructureSpec)\.spec\.|\.terminated\.message$")
+_OPAQUE_FIELD: Final = re.compile(
+    r"\.(bootstrapSpec|infrastructureSpec)\.spec\.|\.terminated\.message$"
+    r"|\.(client|ignoreClients|frequentClients|(connection|echoes|earlierEchoes)\.name)$"
+)
 _OWN_ANNOTATION_PREFIXES: Final = (f"{names.GROUP}/", f"{names.OPERATOR_DOMAIN}/", "5spot.finos.org/")
 _SENSITIVE_ANNOTATIONS: Final = frozenset(
     {
@@ -50,6 +54,9 @@ _TEXT_RULES: Final = (
         r"[\\\"']*[:=] ?).+"
     ),
     r"\b(Bearer |Basic |eyJ)[\w+/=.-]{8,}",  # An Authorization header or a JWT.
+    # A client's name and address. The first rule also covers a message that was cut off.
+    r"(a connection \()[^,)]+",
+    r"()(?<![\w.-])(?:[\w.-]+ at )?\d+(?:\.\d+){3}(?=, port \d| has woken | to spec\.wakeOnConnection)",
 )
 """Each pattern keeps its first group and masks the rest of the match."""
 
@@ -103,7 +110,10 @@ class ReportRedactor:
     def _mask_annotation(self, key: str, value: Any) -> Any:
         if not key.startswith(_OWN_ANNOTATION_PREFIXES) or key in _SENSITIVE_ANNOTATIONS:
             return REDACTED
-        return self.mask_fields(_parse_record(value))  # A record can contain the annotations of a node.
+        record = _parse_record(value)
+        if key == ConnectionRecord.annotation and not isinstance(record, dict):
+            return REDACTED
+        return self.mask_fields(record)  # A record can contain the annotations of a node.
 
     def clean(self, value: Any) -> Any:
         """Return JSON whose strings contain no masked value, and nothing that looks like a credential."""

@@ -25,8 +25,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client, Clock
 
 NOTICE: Final = (
-    "Secrets, commands and the output of your scripts are left out. Names and addresses are included. "
-    "Read the file before you share it."
+    "Secrets, commands, the output of your scripts and the clients of your machines are left out. "
+    "Other names and addresses are included. Read the file before you share it."
 )
 _LOG_QUERY: Final = {"tailLines": 2000, "limitBytes": 2_000_000}
 _MAX_EVENTS: Final = 1000

@@ -2,9 +2,16 @@
 
 from dataclasses import dataclass
 from enum import StrEnum
+from typing import Annotated
+
+from pydantic import AfterValidator
 
 from homelab_api import names
+from homelab_api.addresses import host_fix
 from homelab_autoscaler.slot.record import Count, RecordWithDefaults, Text, Time
+
+_HostName = Annotated[Text, AfterValidator(lambda name: "" if ":" in name or host_fix(name) else name)]
+"""Messages quote the name, so anything that could be markup reads as no name."""
 
 
 @dataclass(frozen=True)
@@ -15,7 +22,7 @@ class Connection:
     """The client's IP address."""
     port: Count
     """The machine's port."""
-    name: Text = ""
+    name: _HostName = ""
     """The client's DNS name, if it has one."""
 
     @property

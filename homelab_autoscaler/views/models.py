@@ -306,6 +306,36 @@ class Action(JsonView):
 
 
 @dataclass(frozen=True, slots=True)
+class IgnoredClient(JsonView):
+    """A client whose connections do not wake a machine."""
+
+    address: str
+    """An IP address, or a range from `ignoreClients`."""
+    name: str | None
+    """Its DNS name, which the client may have chosen."""
+    port: int | None
+    """Null for all ports."""
+    cause: str
+    """Repeated, NotPoweredOff, IgnoreClients, or IgnoredNextTime if it reconnects soon after the next power-off."""
+    text: str
+    """All of this in words."""
+
+
+@dataclass(frozen=True, slots=True)
+class ConnectionReport(JsonView):
+    """Which connections wake a standalone machine."""
+
+    ports: tuple[int, ...]
+    blocked_by: str | None
+    """Why a connection would not wake the machine now. Null if it would."""
+    text: str
+    """Both in words."""
+    ignored_clients: tuple[IgnoredClient, ...]
+    warning: str | None
+    """What an ignored client means for a person who uses it, and the fix. Null if none is ignored."""
+
+
+@dataclass(frozen=True, slots=True)
 class Explanation(JsonView):
     """Why a machine is on or off, as the `explain` command shows it."""
 
@@ -325,6 +355,12 @@ class Explanation(JsonView):
     actions: tuple[Action, ...]
     details: tuple[Line, ...]
     """Internals for troubleshooting. Their titles and texts may change."""
+    woken_by: str | None = None
+    """Whose request caused the machine's latest boot. Null if no request did."""
+    woken_at: datetime | None = None
+    """When that boot began."""
+    wake_on_connection: ConnectionReport | None = None
+    """Null unless the slot has `spec.wakeOnConnection`."""
 
 
 @dataclass(frozen=True, slots=True)

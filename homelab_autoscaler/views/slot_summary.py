@@ -12,6 +12,7 @@ from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.requests import Mode, current_mode
+from homelab_autoscaler.views.connections import connection_report, describe_ports
 from homelab_autoscaler.views.demand import backoff_ends, idle_report
 from homelab_autoscaler.views.machine import MachineObjects, group_by_slot
 from homelab_autoscaler.views.maintenance import maintenance_report
@@ -74,6 +75,10 @@ def summarize_slot(
     mode, mode_until = current_mode(slot, machine.at)
     waits_for_window = slot.status.display_status is DisplayStatus.OFF and reported_reason(slot) == NOT_REQUESTED
     closed = slot_schedules.find_closed(machine.slot, machine.schedules, machine.at) if waits_for_window else None
+    reason = closed.explanation if closed else reported_reason(slot)
+    if waits_for_window and not closed and slot.spec.wake_on_connection:
+        connections = connection_report(machine.slot_snapshot(settings), settings)
+        reason += f"; {describe_ports(slot)} wakes it" if connections and not connections.blocked_by else ""
     has_read = machine.has_read(NodeClaim, CoreNode)
     return SlotSummary(
         slot=slot.name,
@@ -86,7 +91,7 @@ def summarize_slot(
         claim_deleting=claim is not None and claim.deleting,
         requester=describe_requester(claim) if claim else "",
         since=slot.status.display_status_since,
-        reason=closed.explanation if closed else reported_reason(slot),
+        reason=reason,
         idle=idle_report(claim, machine.group),
         wake_backoff_until=max(backoff_ends(slot, machine.at).values(), default=None),
         maintenance=maintenance_report(machine.slot_snapshot(settings), settings) if has_read else None,

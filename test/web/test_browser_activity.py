@@ -1,6 +1,7 @@
-"""The web UI in Chromium, for a machine that the operator keeps on because it is in use."""
+"""The web UI in Chromium, for a machine that is in use, and for one that connections wake."""
 
 import re
+from datetime import UTC, datetime
 
 import pytest
 from browser_helpers import PHONE, assert_usable, expect, open_tab, open_window
@@ -8,9 +9,13 @@ from harness.activity import replace_answer, start_with_activity_check
 from harness.cluster import HarnessCluster
 from harness.single_machine import SingleMachineHarness
 
-from homelab_api.v2alpha1 import Call
+from homelab_api import names
+from homelab_api.v2alpha1 import Call, Node
 from homelab_autoscaler.power.activity import MAX_REASON_LENGTH
 from homelab_autoscaler.power.result import Activity
+from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.boot import Boot
+from homelab_autoscaler.slot.connection_record import Connection, ConnectionRecord
 from homelab_simulation.demo.processes import ChildProcesses
 
 pytestmark = [pytest.mark.browser, pytest.mark.timeout(300)]
@@ -52,3 +57,35 @@ def test_machine_in_use_shows_the_reason_as_text_and_how_to_power_it_off(lab, pa
     page.get_by_role("link", name="Off", exact=True).tap()
     expect(page.locator("main")).to_contain_text("Pods that are removed")
     expect(page.locator("main")).to_contain_text("powered off when it is not in use")
+
+
+@pytest.mark.exhaustive
+def test_long_name_of_a_client_fits_on_a_phone(lab, page):
+    client, namespace = lab.world.client, lab.pool.namespace
+    laptop, now = Connection("192.0.2.30", 445, f"{'laptop' * 10}.lan"), datetime.now(UTC).replace(microsecond=0)
+    boot = Boot(id="2", since=now, began_at=now, woken_by=f"a connection ({laptop.describe()})")
+    metadata = {
+        "name": "nas",
+        "labels": {names.LABEL_GROUP: client.get(Node, lab.machine, namespace).group},
+        "annotations": boot.to_annotation() | ConnectionRecord(boot_id="1", echoes=(laptop,)).to_annotation(),
+    }
+    spec = {
+        "probe": {"tcpSocket": {"host": "192.0.2.51", "port": 22}},
+        "power": {"startup": {"wakeOnLan": {"mac": "52:54:00:00:02:51"}}},
+        "wakeOnConnection": {"ports": [22, 445, 8096], "ignoreClients": ["192.0.2.128/28"]},
+    }
+    client.create_json(Node, {"metadata": metadata, "spec": spec}, namespace)
+    ready = {"type": "WakeOnConnectionReady", "status": "True", "reason": "Watching", "message": ""}
+    status = {"conditions": [ready | {"lastTransitionTime": now.isoformat()}]}
+    client.patch_status(Node, "nas", namespace, MergePatch({"status": status}))
+
+    page.locator(f'[id="row/{namespace}/nas"]').get_by_role("link").first.tap()
+
+    expect(page.locator("#woken")).to_contain_text(laptop.describe())
+    expect(page.locator("#connections")).to_contain_text(laptop.describe())
+    expect(page.locator("#connections")).to_contain_text("port 22, 445 or 8096 wakes the machine")
+    page.screenshot(path="/tmp/if_phone.png")
+    page.set_viewport_size({"width": 1200, "height": 700})
+    page.screenshot(path="/tmp/if_desk.png")
+    page.set_viewport_size(PHONE["viewport"])  # TEMP
+    assert_usable(page)

@@ -29,6 +29,7 @@ from homelab_autoscaler.cli.program import for_terminal
 from homelab_autoscaler.doctor import (
     autoscaler,
     conditions,
+    connections,
     devices,
     features,
     longhorn,
@@ -92,6 +93,7 @@ CHECKS: Final[tuple[Callable[[DoctorState], Iterable[Finding]], ...]] = (
     pool.check_schedule_providers,
     pool.check_workload_clusters,
     features.check_wake_on_demand,
+    connections.check_wake_on_connection,
     features.check_ups,
     features.check_maintenance,
     rollouts.check_rollouts,

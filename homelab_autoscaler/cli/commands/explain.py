@@ -36,6 +36,7 @@ from homelab_autoscaler.views.base import to_json
 from homelab_autoscaler.views.explain.capi import explain_capi_machine
 from homelab_autoscaler.views.explain.pod import PodExplanation, explain_pod, explain_pod_partly
 from homelab_autoscaler.views.explain.slot import explain_slot
+from homelab_autoscaler.views.models import Deadline
 from homelab_autoscaler.views.text import CommandBuilder
 
 if TYPE_CHECKING:
@@ -43,7 +44,7 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.cli.cluster import Cluster
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
-    from homelab_autoscaler.views.models import Explanation
+    from homelab_autoscaler.views.models import ConnectionReport, Explanation
 
 
 def _complete(ctx: typer.Context, incomplete: str) -> list[str]:
@@ -163,16 +164,25 @@ def format_explanation(explanation: Explanation | PodExplanation, now: datetime,
         sections["What you can do"] = actions
     else:
         width = max(len(line.title) for line in explanation.details) + len(":")
+        woken_at = explanation.woken_at
         sections = {
             "Requests": [request.text for request in explanation.requests],
             "What delays the power-off": [f"{line.title}: {line.text}" for line in explanation.power_off_delays],
             **sections,
+            "Last woken": [format_deadline(Deadline(woken_at, f"by {explanation.woken_by}"), now)] if woken_at else [],
+            "Wake on connection": _connection_lines(explanation.wake_on_connection),
             "What happens next": [explanation.next, *(format_deadline(entry, now) for entry in explanation.deadlines)],
             "What you can do": actions,
             "Details": [f"{line.title + ':':{width}}  {line.text}" for line in explanation.details if verbose],
         }
     paragraphs = ["\n  ".join([f"{heading}:", *lines]) for heading, lines in sections.items() if lines]
     return for_terminal("\n\n".join([explanation.summary, *paragraphs]))
+
+
+def _connection_lines(report: ConnectionReport | None) -> list[str]:
+    if report is None:
+        return []
+    return [report.text, *(client.text for client in report.ignored_clients), *filter(None, [report.warning])]
 
 
 app = single_command_app(explain)

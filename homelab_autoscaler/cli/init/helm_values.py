@@ -55,4 +55,7 @@ def explain_watcher(values: Collection[str]) -> str:
     """Return a sentence about the value that installs the watcher, or "" if it is not among `values`."""
     if ENABLE_WATCHER not in values:
         return ""
-    return f"To let a connection wake the machine, also set {ENABLE_WATCHER}, which installs the watcher. "
+    return (
+        f"To let a connection wake the machine, also install the watcher with {ENABLE_WATCHER}, or with the Kustomize "
+        "component wake-on-connection. "
+    )

@@ -365,7 +365,9 @@ class Init:
         if ports is None and address:
             ports = tuple(suggested.ports) if suggested else ()
             if self._terminal.is_interactive:
-                probed = [target.port] if (target := slot.spec.probe.target) else []
+                # This computer may be unable to reach a port at which the operator has just found the machine.
+                target = slot.spec.probe.target
+                probed = [target.port] if target and self._selection.ips.get(slot.name) else []
                 ports = ask_ports(self._terminal, slot.name, {*find_open_ports(address), *probed}, ports)
         if not ports or (current and set(current.ports) == set(ports)):
             return slot

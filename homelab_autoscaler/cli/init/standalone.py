@@ -17,7 +17,7 @@ from homelab_autoscaler.doctor.neighbours import read_neighbours
 from homelab_autoscaler.doctor.volumes import VOLUME_KINDS, volumes_by_server
 from homelab_autoscaler.runtime import ApiError, Client
 from homelab_autoscaler.slot.machine_addresses import canonical_host, find_node_at_address, hosts_of
-from homelab_autoscaler.views.connections import local_name_problems
+from homelab_autoscaler.views.connections import describe_ports, local_name_problems
 from homelab_autoscaler.views.times import format_time_span
 
 if TYPE_CHECKING:
@@ -149,8 +149,8 @@ def describe_machine(installation: Installation, slot: Node, group: Group | None
     elif on_demand:
         idle = format_time_span(on_demand.idle_timeout)
         yield f"{slot.name} powers off when no pod has needed it for {idle}, and its activity check finds no use."
-    if connections := slot.spec.wake_on_connection:
-        yield f"A connection to port {' or '.join(map(str, connections.ports))} wakes {slot.name}."
+    if connections := describe_ports(slot):
+        yield f"{connections.capitalize()} wakes {slot.name}."
         yield f"The address {ip or probe_host(slot)} must be fixed, or reserved for {slot.name} in your DHCP server."
         yield from (f"Warning: {problem} {fix}" for problem, fix in local_name_problems(slot))
     else:

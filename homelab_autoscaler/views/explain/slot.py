@@ -40,6 +40,7 @@ from homelab_autoscaler.slot.power_cut import find_power_cut, why_claim_rejected
 from homelab_autoscaler.slot.power_test import needs_retest
 from homelab_autoscaler.slot.requests import Mode, current_mode
 from homelab_autoscaler.ups.state import resume_annotation
+from homelab_autoscaler.views.connections import connection_report, describe_ports, describe_waker
 from homelab_autoscaler.views.explain.details import detail_lines
 from homelab_autoscaler.views.explain.features import (
     actions_against_use,
@@ -95,7 +96,10 @@ def explain_slot(
     summary = " ".join([f"{describe_machine(slot)}{reclaim_reason}.", *chain])
     unmentioned = (entry for entry in _abnormal_conditions(snapshot) if entry.message.rstrip(".") not in summary)
     maintenance = maintenance_report(snapshot, settings, others)
-    next_step = _next_step(snapshot, status, closed_schedule)
+    connections, woken_by = connection_report(snapshot, settings), describe_waker(slot)
+    next_step = _next_step(
+        snapshot, status, closed_schedule, is_watched=bool(connections and not connections.blocked_by)
+    )
     deadlines = [*_deadlines(snapshot, status, settings), *pool_deadlines(snapshot, maintenance)]
     if mode_until := current_mode(slot, snapshot.now)[1]:
         deadlines.append(Deadline(mode_until, "Its mode returns to auto."))
@@ -111,10 +115,15 @@ def explain_slot(
         deadlines=tuple(sorted(deadlines, key=lambda deadline: deadline.at)),
         actions=tuple(_actions(snapshot, status, commands, closed_schedule)),
         details=detail_lines(snapshot, settings, schedule_text),
+        woken_by=woken_by or None,
+        woken_at=snapshot.boot.began_at if woken_by else None,
+        wake_on_connection=connections,
     )
 
 
-def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: ClosedSchedule | None) -> str:
+def _next_step(
+    snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: ClosedSchedule | None, *, is_watched: bool
+) -> str:
     """Return what happens if the user does nothing. `status` is the result of `describe_progress`."""
     if snapshot.is_reclaimed or _is_misconfigured(snapshot):
         end = "it is returned" if snapshot.is_reclaimed else "you correct the configuration"
@@ -130,7 +139,9 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
     is_requested = any(not request.overruled_by and request.wakes for request in snapshot.slot.status.requests)
     has_probe = snapshot.slot.spec.probe is not None
     return {
-        DisplayStatus.OFF: _describe_next_start(snapshot, closed_schedule, is_requested=is_requested),
+        DisplayStatus.OFF: _describe_next_start(
+            snapshot, closed_schedule, is_requested=is_requested, is_watched=is_watched
+        ),
         DisplayStatus.STARTING: f"It is On as soon as its {'probes succeed' if has_probe else 'node can accept pods'}.",
         DisplayStatus.ON: _describe_next_stop(snapshot),
         DisplayStatus.STOPPING: (
@@ -147,7 +158,9 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
     }[status]
 
 
-def _describe_next_start(snapshot: SlotSnapshot, closed_schedule: ClosedSchedule | None, *, is_requested: bool) -> str:
+def _describe_next_start(
+    snapshot: SlotSnapshot, closed_schedule: ClosedSchedule | None, *, is_requested: bool, is_watched: bool
+) -> str:
     if find_power_cut(snapshot.group):
         return "It stays off until the power cut is over."
     if snapshot.keep_off:
@@ -156,7 +169,10 @@ def _describe_next_start(snapshot: SlotSnapshot, closed_schedule: ClosedSchedule
         return "It stays off while its host is unavailable."
     if is_requested or snapshot.live_claim:
         return f"The operator powers it on{' when its host is ready' if snapshot.awaited_host else ''}."
-    return sentence(closed_schedule.explanation) if closed_schedule else "It stays off until it is requested."
+    if closed_schedule:
+        return sentence(closed_schedule.explanation)
+    example = f", for example by {describe_ports(snapshot.slot)}" if is_watched else ""
+    return f"It stays off until it is requested{example}."
 
 
 def _describe_next_stop(snapshot: SlotSnapshot) -> str:
@@ -244,7 +260,8 @@ def _mode_actions(
         text = "Test its changed startup settings, while you can reach its power button"
         yield commands.suggest(text, "power", "test", slot.name, "--yes")
     if mode is not Mode.AUTO or stored.adopted or stored.untested:
-        yield commands.suggest("Let pods and schedules decide", "auto", slot.name)
+        sources = "connections, pods" if slot.spec.wake_on_connection else "pods"
+        yield commands.suggest(f"Let {sources} and schedules decide", "auto", slot.name)
     if is_up and not (mode is Mode.OFF or why_stays_on(slot)):
         forces = effective_drain_spec(snapshot).on_timeout is OnDrainTimeout.FORCE
         risk = ", which can lose data" if forces else ", which interrupts its pods"

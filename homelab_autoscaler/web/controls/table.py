@@ -118,7 +118,9 @@ def _offer_wake(machine: MachineTarget) -> Offer | NotOffered:
 
 
 def _offer_off(machine: MachineTarget) -> Offer | NotOffered:
-    slot, effect = machine.obj, "Nothing will wake the machine while it is set to off, not even a pod or a schedule."
+    slot = machine.obj
+    sources = "a connection, a pod" if slot.spec.wake_on_connection else "a pod"
+    effect = f"Nothing will wake the machine while it is set to off, not even {sources} or a schedule."
     if slot.deleting:
         return _DELETING
     if reason := why_stays_on(slot):

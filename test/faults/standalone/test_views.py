@@ -11,26 +11,21 @@ from virtual.cli import run_cli
 from virtual.cluster import NAMESPACE, VirtualCluster
 from virtual.metrics import MetricsProbe
 from virtual.ups import LOW_BATTERY, UPS_SPEC
+from virtual.views import doctor, machine_page, pool_snapshot, web_detail
 
 from homelab_api import names
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call, NodeReclaim
 from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.cli.commands.doctor import run_checks
 from homelab_autoscaler.doctor.redaction import ReportRedactor
-from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
 from homelab_autoscaler.home_assistant.commands import Command, CommandRunner
 from homelab_autoscaler.home_assistant.devices import Control, DeviceReader
 from homelab_autoscaler.home_assistant.discovery import Topics, device_messages
 from homelab_autoscaler.notifications.notification import DEDUPE_SECONDS_BY_REASON
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
-from homelab_autoscaler.views.detail import MachineDetailReader
 from homelab_autoscaler.views.machine import find_machine
-from homelab_autoscaler.views.snapshot import read_pool_snapshot
 from homelab_autoscaler.web.controls.table import CONTROLS, Offer
 from homelab_autoscaler.web.controls.targets import MachineTarget
-from homelab_autoscaler.web.rendering import render
-from homelab_autoscaler.web.source import DataStatus
 
 pytestmark = pytest.mark.faults
 
@@ -45,17 +40,6 @@ NO_CHECK = {"activityCheck": None}
 WAKE_ONLY = {"activityCheck": None, "shutdownPodSpec": None}
 
 
-def pool_snapshot(cluster):
-    reclaims = tuple(cluster.client.list(NodeReclaim).items)
-    return replace(read_pool_snapshot(cluster.client, NAMESPACE, cluster.clock), reclaims=reclaims, unread=frozenset())
-
-
-def web_detail(cluster, name="m"):
-    snapshot = pool_snapshot(cluster)
-    reader = MachineDetailReader(cluster.client, cluster.clock, cluster.settings, ScheduleStateCache(), ())
-    return reader.read(find_machine(snapshot, NAMESPACE, name), snapshot)
-
-
 def web_offers(cluster):
     machine = MachineTarget.of(find_machine(pool_snapshot(cluster), NAMESPACE, "m"), ScheduleStateCache())
     targets = (machine, machine.schedule)
@@ -67,23 +51,17 @@ def device(cluster):
     return DeviceReader(cluster.settings, set(Control), offers_off=True).read(pool_snapshot(cluster))["machine_lab_m"]
 
 
-def doctor(cluster, name="m"):
-    findings = run_checks(read_doctor_state(cluster.client, cluster.clock, DoctorTarget((NAMESPACE,))))
-    return [f"{one.status} {one.check} {one.message} {one.fix}" for one in findings if name in one.subject.split(", ")]
-
-
 def surfaces(cluster):
     """Return the lines that users see, by where they see them."""
     objects = [cluster.slot(), *cluster.claims(), cluster.get(NodeReclaim, "m"), cluster.scheduled_machine()]
     statuses = [obj.status for obj in objects if obj]
-    page = render("machine", "page", web_detail(cluster), [], DataStatus(None, (), (), ""), cluster.time.now(), None)
     tables = "".join(run_cli(cluster, f"status {flags}") for flags in ("", "-o wide", "--on"))
     return {
         "status": [" ".join(line.split()) for line in tables.splitlines() if line.startswith("m ")],
         "pool": run_cli(cluster, "status").splitlines(),
         "explain": run_cli(cluster, "explain m -v").splitlines(),
         "doctor": doctor(cluster),
-        "page": unescape(re.sub("<[^>]+>", "", str(page))).splitlines(),
+        "page": unescape(re.sub("<[^>]+>", "", machine_page(cluster))).splitlines(),
         "menu": [f"{offer.label}: {offer.effect}" for offer in web_offers(cluster)],
         "Home Assistant": [f"{key}={value}" for key, value in device(cluster).sensors.items()],
         "conditions": [f"{one.type} {one.reason}: {one.message}" for status in statuses for one in status.conditions],
@@ -443,7 +421,7 @@ def test_explain_covers_pods_that_name_or_mount_a_machine(cluster):
     assert_prints(cluster, "explain pod/backup", "m is On")
     assert_prints(cluster, "explain m", "requested by pod lab/backup.*never ends, scale")
     assert_prints(cluster, "auto m --wait", "still requested by.*pod lab/backup")
-    assert not [line for line in doctor(cluster) if not line.startswith("PASS")]
+    assert not [line for line in doctor(cluster) if not line.startswith(("PASS", "SKIP WakeOnConnection"))]
     assert_prints(cluster, "off m --timeout 10s", "timed out.*mounts its share")
     assert_prints(cluster, "explain m", "^m is On: [^\n]*mounts its share")
     assert not NODE_WORDS.search(str(surfaces(cluster)["page"]))

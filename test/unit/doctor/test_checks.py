@@ -154,6 +154,7 @@ def test_healthy_cluster_passes_every_check(healthy):
         DoctorCheck.POWER_METERS,
         DoctorCheck.SCHEDULE_PROVIDERS,
         DoctorCheck.WAKE_ON_DEMAND,
+        DoctorCheck.WAKE_ON_CONNECTION,
         DoctorCheck.UPS,
         DoctorCheck.MAINTENANCE,
     }, "MAC addresses are checked only on request, and optional features only if they are used"
