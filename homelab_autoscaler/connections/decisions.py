@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.connections.messages import MAX_SERIES
 from homelab_autoscaler.connections.requests import has_woken, is_waking
+from homelab_autoscaler.connections.watcher.series import ECHO_WINDOW
 from homelab_autoscaler.slot.connection_record import (
     ClientWake,
     Connection,
@@ -28,6 +29,8 @@ MAX_DAILY_WAKES: Final = 8
 """A client that wakes a machine more often causes a notification."""
 _DAY: Final = timedelta(days=1)
 _MAX_STORED_WAKES: Final = 64
+_ECHO_WINDOW: Final = timedelta(seconds=ECHO_WINDOW)
+_REPORT_DELAY: Final = timedelta(seconds=10)
 
 
 def next_record(
@@ -47,32 +50,56 @@ def next_record(
         record = replace(record, request=None)  # The user has changed the ports or the ignored clients.
     if report is None or not (target.is_down and report.has_taken_address and report.boot_id == boot.id):
         return replace(record, ignored=())
+    if record.boot_id != boot.id:
+        record = _begin_sleep(record, boot, now)
     series = [entry for entry in report.series if target.accepts(entry.client, entry.port)]
-    record = _remember_echoes(record, series, boot)
-    causes = {_connection(entry): _why_ignored(entry, record, boot) for entry in series}
-    ignored = tuple(IgnoredConnection(connection, cause) for connection, cause in causes.items() if cause)
-    waking = [connection for connection, cause in causes.items() if cause is None]
-    return replace(record, ignored=ignored, request=_next_request(record.request, waking, boot, boot_window, now))
+    echoes = [_connection(entry) for entry in series if _is_echo(entry, record, now)]
+    all_echoes = {echo.key: echo for echo in (*record.echoes, *echoes)}
+    ignored = {echo: cause for echo in echoes if (cause := _why_ignored(echo, record, boot))}
+    waking = [connection for connection in map(_connection, series) if connection not in ignored]
+    return replace(
+        record,
+        echoes=tuple(all_echoes.values())[:MAX_SERIES],
+        ignored=tuple(IgnoredConnection(echo, cause) for echo, cause in ignored.items()),
+        request=_next_request(record.request, waking, boot, boot_window, now),
+    )
 
 
 def _connection(series: Series) -> Connection:
     return Connection(str(series.client), series.port, series.name)
 
 
-def _remember_echoes(record: ConnectionRecord, series: Sequence[Series], boot: Boot) -> ConnectionRecord:
-    if record.boot_id != boot.id:
-        record = replace(record, boot_id=boot.id, echoes=(), earlier_echoes=record.echoes)
-    echoes = {echo.key: echo for echo in (*record.echoes, *(_connection(entry) for entry in series if entry.is_echo))}
-    return replace(record, echoes=tuple(echoes.values())[:MAX_SERIES])
+def _begin_sleep(record: ConnectionRecord, boot: Boot, now: datetime) -> ConnectionRecord:
+    """Return the record after the watcher has taken the address for the first time since this boot."""
+    was_short = record.since is not None and boot.since is not None and boot.since - record.since < _ECHO_WINDOW
+    unnamed = (replace(echo, name="") for echo in record.echoes)
+    return replace(
+        record,
+        boot_id=boot.id,
+        since=now.replace(microsecond=0),
+        echoes=(),
+        earlier_echoes=record.echoes,
+        short_sleep_echoes=(*record.short_sleep_echoes, *unnamed)[-2 * MAX_SERIES :] if was_short else (),
+    )
 
 
-def _why_ignored(series: Series, record: ConnectionRecord, boot: Boot) -> IgnoreCause | None:
-    if not series.is_echo:
-        return None
+def _is_echo(series: Series, record: ConnectionRecord, now: datetime) -> bool:
+    """Return whether the series is an echo. A watcher that has restarted takes every new series for one."""
+    is_early = record.since is not None and now <= record.since + _ECHO_WINDOW + _REPORT_DELAY
+    is_known = _count(_connection(series), (*record.echoes, *record.earlier_echoes)) > 0
+    return series.is_echo and (is_early or is_known)
+
+
+def _why_ignored(echo: Connection, record: ConnectionRecord, boot: Boot) -> IgnoreCause | None:
     if not boot.command.may_take_effect:
         return IgnoreCause.NOT_POWERED_OFF
-    is_repeated = any(echo.key == _connection(series).key for echo in record.earlier_echoes)
-    return IgnoreCause.REPEATED if is_repeated else None
+    # Two slow monitors can take turns, each waking the machine before the other one is seen.
+    takes_turns = _count(echo, record.short_sleep_echoes) >= 2
+    return IgnoreCause.REPEATED if _count(echo, record.earlier_echoes) or takes_turns else None
+
+
+def _count(connection: Connection, echoes: Sequence[Connection]) -> int:
+    return sum(echo.key == connection.key for echo in echoes)
 
 
 def _next_request(

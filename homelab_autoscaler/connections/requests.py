@@ -1,4 +1,4 @@
-"""The source of requests for connections. Nothing here writes."""
+"""Turns the connection that a slot has stored into a request for its machine. Nothing here writes."""
 
 from typing import TYPE_CHECKING
 

@@ -28,8 +28,10 @@ def split_target_key(key: str) -> tuple[str, str]:
 
 def machine_address(slot: Node) -> IPv4Address | None:
     """Return the IPv4 address in the slot's probe, or else the one at which the probe last succeeded."""
-    probed, status = slot.spec.probe.target if slot.spec.probe else None, slot.status.probe
-    address = parse_ip(probed.host) or parse_ip(status.address if status else "") if probed else None
+    if slot.spec.probe is None or slot.spec.probe.target is None:
+        return None
+    last_address = slot.status.probe.address if slot.status.probe else ""
+    address = parse_ip(slot.spec.probe.target.host) or parse_ip(last_address)
     return address if isinstance(address, IPv4Address) else None
 
 

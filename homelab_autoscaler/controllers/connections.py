@@ -52,8 +52,8 @@ class ConnectionReconciler:
         """Publish the slot's target, and update its record and its condition."""
         deps, key = self._deps, target_key(request.namespace, request.name)
         slot = deps.cached.slots.get(request.name, request.namespace)
-        is_used = slot is not None and slot.spec.wake_on_connection is not None
-        snapshot = deps.snapshots.read(request.namespace, request.name) if is_used else None
+        has_setting = slot is not None and slot.spec.wake_on_connection is not None
+        snapshot = deps.snapshots.read(request.namespace, request.name) if has_setting else None
         if snapshot is None:
             self._publish(key, None)
             if slot is not None and not slot.spec.unsupported_reason:

@@ -56,7 +56,7 @@ class IgnoreCause(StrEnum):
     """Why a connection that began soon after the machine went down does not wake it."""
 
     REPEATED = "Repeated"
-    """The same client and port did that the last time too."""
+    """The same client and port did that before."""
     NOT_POWERED_OFF = "NotPoweredOff"
     """The operator has not powered the machine off."""
 
@@ -96,10 +96,14 @@ class ConnectionRecord(RecordWithDefaults):
     """The connections that are ignored now. Each is removed six minutes after its last attempt."""
     boot_id: Text | None = None
     """The last boot after which the watcher took the machine's address."""
+    since: Time | None = None
+    """When a watcher first took the address after that boot."""
     echoes: tuple[Connection, ...] = ()
-    """The connections that began within six minutes after that."""
+    """The connections that began within six minutes of `since`, as those of mounts and monitors do."""
     earlier_echoes: tuple[Connection, ...] = ()
-    """The same for the time before."""
+    """The `echoes` of the previous time that the machine was down."""
+    short_sleep_echoes: tuple[Connection, ...] = ()
+    """All `echoes` since the machine last stayed down for six minutes, with repeats."""
     wakes: tuple[ClientWake, ...] = ()
     """The requests of the last day that were followed by a boot."""
     frequent_clients: tuple[Text, ...] = ()

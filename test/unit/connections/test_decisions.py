@@ -115,6 +115,27 @@ def test_no_echo_wakes_a_machine_that_the_operator_did_not_power_off(nas):
     assert nas.waker == "192.0.2.20"
 
 
+def test_restarted_watcher_makes_no_echo_of_a_new_client(nas):
+    nas.boot_and_go_down(Outcome.NOT_SENT)
+    nas.report(MOUNT)
+    nas.now += timedelta(days=2)
+    nas.report(MOUNT)
+    assert nas.waker is None
+    nas.report(MOUNT, TV.model_copy(update={"is_echo": True}))
+    assert (nas.waker, list(nas.ignored)) == ("192.0.2.20", ["192.0.2.30"])
+
+
+@pytest.mark.parametrize(("minutes_off", "wakes"), [(3, 4), (30, 8)])
+def test_clients_that_take_turns_are_ignored_unless_the_machine_sleeps_in_between(nas, minutes_off, wakes):
+    wakers = []
+    for series in [MOUNT, TV.model_copy(update={"is_echo": True})] * 4:
+        nas.report(series)
+        wakers.append(nas.waker)
+        nas.now += timedelta(minutes=minutes_off)
+        nas.boot_and_go_down()
+    assert len(list(filter(None, wakers))) == wakes
+
+
 def test_report_about_an_earlier_boot_wakes_nothing(nas):
     nas.boot_and_go_down()
     nas.report(TV, boot_id="first")
