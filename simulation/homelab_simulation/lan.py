@@ -69,6 +69,11 @@ class LanClient:
     connected_at: float = -math.inf
 
     @property
+    def key(self) -> tuple[str, int]:
+        """Its address and the machine's port."""
+        return self.address, self.port
+
+    @property
     def is_connected(self) -> bool:
         """Whether its last attempt has succeeded."""
         return self.connected_at >= self.tried_at > -math.inf
@@ -152,11 +157,7 @@ class Segment:
 
     def _accept(self, syn: Syn) -> None:
         for client in self.clients:
-            is_sender = (client.address, _source_port(client), client.port) == (
-                str(syn.client),
-                syn.client_port,
-                syn.port,
-            )
+            is_sender = client.key == (str(syn.client), syn.port) and _source_port(client) == syn.client_port
             if is_sender and self._now <= client.tried_at + client.patience:
                 client.connected_at = self._now
 

@@ -100,6 +100,7 @@ def _change_times(segment: Segment, report: MachineReport, now: float) -> Iterat
     if not is_absent and (is_down or report.mac is None):
         yield now
     reported = {(str(entry.client), entry.port) for entry in report.series}
-    for client in segment.clients if segment.is_held else ():
-        is_reported = (client.address, client.port) in reported
-        yield client.tried_at + MAX_GAP if is_reported else client.due_at
+    for key in reported:
+        yield MAX_GAP + max(client.intercepted_at for client in segment.clients if client.key == key)
+    if segment.is_held:
+        yield from (client.due_at for client in segment.clients if client.key not in reported)

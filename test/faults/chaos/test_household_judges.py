@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 from virtual.activity import ACTIVITY_CHECK
+from virtual.combinations.household.clients import Kind, Visit, create_clients
 from virtual.combinations.household.computer import Computer, Display, Fault, Pod
 from virtual.combinations.household.demand import Demand
 from virtual.combinations.household.judges import Judges
@@ -350,3 +351,90 @@ def test_machine_that_cycles_without_end_is_a_violation(home):
         home.restart_after_shutdown(nas)
         home.run(900)
     assert home.broken == {Rule.ENDLESS_CYCLE}
+
+
+# Connections
+
+
+def sleeping_nas(home):
+    nas = home.add(NAS)
+    nas.clients = create_clients([22, 445, 8096])
+    nas.has_power_off = True
+    nas.machine.go(Power.OFF)
+    home.run(600)
+    return nas
+
+
+def connect(home, nas, kind):
+    client = next(each for each in nas.clients if each.kind is kind)
+    client.tried_at = client.intercepted_at = home.now
+    return client
+
+
+def wake_for(home, nas, client):
+    nas.display = Display(connection=client.key)
+    home.judges[nas].on_power_on_command(home.now)
+    nas.machine.go(Power.BOOTING, Power.UP)
+
+
+OBSTACLES = {
+    "none": lambda *_: None,
+    "another port is ignored": lambda _, nas: setattr(nas, "display", Display(ignored={("192.0.2.20", 445)})),
+    "ignored": lambda _, nas: setattr(nas, "display", Display(ignored={nas.visit.client.key})),
+    "off": lambda _, nas: nas.set_off(math.inf),
+    "closed window": lambda _, nas: setattr(nas, "mode", "Always"),
+    "power cut": lambda home, _: home.cut_power(),
+    "operator is down": lambda home, _: home.world.downtimes.append((home.now, math.inf)),
+    "watcher is down": lambda home, _: setattr(home.world, "watcher_since", math.inf),
+    "woken": lambda home, nas: wake_for(home, nas, nas.visit.client),
+}
+
+
+@pytest.mark.parametrize("obstacle", OBSTACLES)
+def test_one_attempt_of_a_person_must_wake_the_machine(home, obstacle):
+    nas = sleeping_nas(home)
+    nas.visit = Visit(connect(home, nas, Kind.PERSON))
+    OBSTACLES[obstacle](home, nas)
+    home.run(180)
+    assert home.broken == broken_if(obstacle in {"none", "another port is ignored"}, Rule.MISSED_USE)
+
+
+def test_retry_must_wake_the_machine_after_an_attempt_just_after_the_power_off(home):
+    nas = sleeping_nas(home)
+    nas.machine.go(Power.UP, Power.OFF)
+    nas.visit = Visit(connect(home, nas, Kind.PERSON))
+    home.run(180)
+    assert not home.broken
+    connect(home, nas, Kind.PERSON)
+    home.run(180)
+    assert home.broken == {Rule.MISSED_USE}
+
+
+def test_wake_for_a_stranger_is_a_violation(home):
+    nas = sleeping_nas(home)
+    wake_for(home, nas, connect(home, nas, Kind.STRANGER))
+    assert home.broken == {Rule.WOKEN_BY_STRANGER, Rule.UNWANTED_POWER_ON}
+
+
+@pytest.mark.parametrize(("kind", "wakes"), [(Kind.ENDLESS, 2), (Kind.ENDLESS, 3), (Kind.TIMER, 3)])
+def test_mount_must_not_keep_waking_the_machine(home, kind, wakes):
+    nas = sleeping_nas(home)
+    for _ in range(wakes):
+        wake_for(home, nas, connect(home, nas, kind))
+        home.run(600)
+        nas.has_power_off = True
+        nas.machine.go(Power.OFF)
+        home.run(20)
+    assert home.broken == broken_if(kind is Kind.ENDLESS and wakes > 2, Rule.WOKEN_AGAIN)
+
+
+def test_connection_does_not_explain_a_second_power_on(home):
+    nas = sleeping_nas(home)
+    client = connect(home, nas, Kind.PERSON)
+    wake_for(home, nas, client)
+    home.run(120)
+    nas.machine.go(Power.OFF)
+    home.run(120)
+    assert not home.broken
+    wake_for(home, nas, client)
+    assert home.broken == {Rule.UNWANTED_POWER_ON}

@@ -6,6 +6,7 @@ from contextlib import ExitStack
 import pytest
 from virtual.cluster import NAMESPACE
 from virtual.combinations.household.computer import Fault
+from virtual.combinations.household.connected import ConnectedHousehold
 from virtual.combinations.household.judges.rules import Rule
 from virtual.combinations.household.network import Network
 from virtual.combinations.household.standalone import StandaloneHousehold as Home
@@ -35,11 +36,11 @@ class UsualChoices(random.Random):
 def create_household(monkeypatch):
     with ExitStack() as stack:
 
-        def create(example, *, has_backup_node=False):
+        def create(example, *, has_backup_node=False, household_type=Home):
             if not has_backup_node:
                 monkeypatch.setattr(Home, "_add_backup_node", lambda *_: None)
             cluster = stack.enter_context(FaultyCluster(None, 0, armed=False))
-            household = Home(cluster, UsualChoices())
+            household = household_type(cluster, UsualChoices())
             stack.enter_context(Network(household).installed())
             household.apply_example(example)
             return household
@@ -248,3 +249,16 @@ def test_judges_see_a_pod_that_is_scheduled_before_a_late_power_off(create_house
     household.cluster.client.patch(CoreNode, f"node-{computer.name}", None, uncordon)
     household.run(20)
     assert violations(household).keys() == {Rule.DOOMED_POD}
+
+
+def test_two_slow_monitors_do_not_take_turns_to_wake_the_nas(create_household):
+    """Each wake ends the time in which the other monitor's echo could be seen."""
+    household = create_household("nas", household_type=ConnectedHousehold)
+    (nas,) = household.machines
+    nas.planned_uses.clear()
+    nas.clients[:] = [client for client in nas.clients if client.every == 300]
+    for _ in range(2):
+        act(household, ConnectedHousehold.start_mount_or_monitor, nas, 150)
+    act(household, Home.unclaim, nas, 5400)
+    assert not violations(household)
+    assert nas.display.ignored == {client.key for client in nas.clients}

@@ -16,7 +16,7 @@ class Kind(Enum):
     TIMER = auto()
     """They may wake it."""
     ENDLESS = auto()
-    """They may wake it once, but must not keep it cycling."""
+    """They may wake it at first, but must not keep it cycling."""
     STRANGER = auto()
     """They must never wake it."""
 
@@ -28,10 +28,6 @@ class Client(LanClient):
     label: str
     kind: Kind
     due_at: float = math.inf
-
-    @property
-    def key(self) -> tuple[str, int]:
-        return self.address, self.port
 
     @property
     def is_started(self) -> bool:

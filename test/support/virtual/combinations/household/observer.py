@@ -4,11 +4,16 @@ import re
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_autoscaler.slot.connection_record import ConnectionRecord
+from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.views.connections import connection_report
+from homelab_autoscaler.views.machine import group_by_slot
+from homelab_autoscaler.views.snapshot import PoolSnapshot
 from kube_sandbox.apimachinery import objects
 from virtual.combinations.household.computer import Display, Pod
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
     from homelab_api.meta import JsonObject
     from kube_sandbox.apiserver.store.objects import Change
     from virtual.combinations.household.computer import Computer
@@ -32,7 +37,16 @@ class Observer:
         elif change.collection == "/nodes" and (computer := self._computer_of_node(name)):
             self._on_node(computer, None if is_gone else change.stored.load())
         elif change.collection == f"{names.GROUP}/nodes" and (computer := self._computer_of_node(f"node-{name}")):
-            computer.display = _read_display(change.stored.load())
+            slot = change.stored.load()
+            computer.display = _read_display(objects.status(slot), self._ignored(slot) if computer.clients else ())
+
+    def _ignored(self, slot: JsonObject) -> Iterator[tuple[str, int]]:
+        """Yield each client and port that `explain` and the web UI show as ignored now."""
+        cluster = self._household.cluster
+        (machine,) = group_by_slot(PoolSnapshot(slots=(Node.from_json(slot),), at=cluster.time.now()))
+        for client in connection_report(machine.slot_snapshot(cluster.settings), cluster.settings).ignored_clients:
+            if client.port and "is ignored" in client.text:
+                yield client.address, client.port
 
     def _computer_of_node(self, name: str | None) -> Computer | None:
         return next((each for each in self._household.machines if f"node-{each.name}" == name), None)
@@ -77,9 +91,8 @@ class Observer:
         )
 
 
-def _read_display(slot: JsonObject) -> Display:
+def _read_display(status: JsonObject, ignored: Iterable[tuple[str, int]]) -> Display:
     """Return what `status` and `explain` show. A condition counts only if its message is part of the shown reason."""
-    status = objects.status(slot)
     conditions = {entry["type"]: entry for entry in status.get("conditions", ())}
     text = conditions.pop("Ready", {}).get("message", "")
     causes = {entry["source"] for entry in status.get("requests", ()) if not entry.get("overruledBy")}
@@ -88,7 +101,7 @@ def _read_display(slot: JsonObject) -> Display:
         message = entry.get("message", "").rstrip(".")
         if message and message in text:
             causes |= {entry["type"], entry["reason"]}
-    return Display(status.get("displayStatus", ""), text, frozenset(causes), _waking(status), _ignored(slot))
+    return Display(status.get("displayStatus", ""), text, frozenset(causes), _waking(status), frozenset(ignored))
 
 
 def _waking(status: JsonObject) -> tuple[str, int] | None:
@@ -97,8 +110,3 @@ def _waking(status: JsonObject) -> tuple[str, int] | None:
             client, port = _CONNECTION.search(entry["requester"]).groups()
             return client, int(port)
     return None
-
-
-def _ignored(slot: JsonObject) -> frozenset[tuple[str, int]]:
-    record = ConnectionRecord.parse(objects.annotations(slot).get(ConnectionRecord.annotation, ""))
-    return frozenset(entry.connection.key for entry in record.ignored) if record else frozenset()

@@ -47,6 +47,7 @@ class Judges:
     def on_power_on_command(self, job_began_at: float) -> None:
         """Check a power-on command that reaches a machine that is off."""
         self.availability.on_power_on_command(job_began_at)
+        self.waste.on_power_on_command()
         self.connections.on_power_on_command()
 
     def on_power_off_command(self) -> None:

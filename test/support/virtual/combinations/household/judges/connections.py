@@ -1,6 +1,7 @@
 """The rules about a use that does not wake a machine, and about connections that should not have woken it."""
 
 import math
+from collections import Counter
 from typing import TYPE_CHECKING, Final
 
 from virtual.combinations.household.clients import Kind
@@ -13,6 +14,8 @@ if TYPE_CHECKING:
     from virtual.combinations.household.judges.rules import Report
 
 _WAKE_SECONDS: Final = 120
+_MAX_WAKES: Final = 2
+"""For one mount or monitor, with no action and no other wake in between. The first may have been a person."""
 _QUIET_AFTER_SHUTDOWN: Final = 15
 _QUIET_OTHERWISE: Final = 65
 """Until the watcher answers for a machine that is known to be down. Only the person's later attempts can wake it."""
@@ -28,7 +31,7 @@ class ConnectionJudge:
         self._report = report
         self._unhindered = Period()
         self._tried_at = math.inf
-        self._have_woken: set[Client] = set()
+        self._wakes: Counter[Client] = Counter()
 
     def sample(self) -> None:
         computer, now = self._computer, self._world.now
@@ -59,16 +62,16 @@ class ConnectionJudge:
         return max(max(computer.changed_at, world.operator_since) + SILENT_SECONDS, world.watcher_since) + quiet
 
     def on_action(self) -> None:
-        self._have_woken.clear()
+        self._wakes.clear()
 
     def on_power_on_command(self) -> None:
         """Check the client that is shown as the reason."""
         client = self._demand.waking_client()
         if client is None or client.kind in {Kind.PERSON, Kind.TIMER}:
-            self._have_woken.clear()
+            self._wakes.clear()
         elif client.kind is Kind.STRANGER:
             self._report(Rule.WOKEN_BY_STRANGER, f"was powered on for {client.label}")
-        elif client in self._have_woken:
-            self._report(Rule.WOKEN_AGAIN, f"was powered on twice for {client.label}, and for nothing else in between")
         else:
-            self._have_woken.add(client)
+            self._wakes[client] += 1
+            if self._wakes[client] > _MAX_WAKES:
+                self._report(Rule.WOKEN_AGAIN, f"was powered on three times for {client.label}, and not for a use")
