@@ -19,7 +19,7 @@ POWER_COMMANDS = {
     "ci-runners": "ci-1 on, ci-2 on, ci-1 off, ci-2 off",
     "gaming-pc": "gaming-pc on, gaming-pc off",
     "hypervisor": "pve on, vm-1 on, vm-1 off, pve off",
-    "nas": "nas on, nas off",
+    "nas": "nas on, nas off, nas on, nas off",
     "ollama": "ollama-1 on, ollama-1 off",
     "ollama-standalone": "llm-1 on, llm-1 off",
     "power-cut": "compute-1 off, storage-1 off, storage-1 on, compute-1 on",
@@ -65,7 +65,8 @@ def test_example_sends_the_power_commands_of_its_use_case(name, tmp_path):
     assert not re.search(r": Problem |HTTP status|\bclaim", done.stdout), done.stdout
     if name == "nas":
         film = done.stdout.index("nas: On (in use: a Jellyfin stream is playing")
-        assert film < done.stdout.index("The film ends") < done.stdout.index("nas: Stopping")
+        assert done.stdout.index("nas is off again") < done.stdout.index("a connection (tv.lan at") < film
+        assert film < done.stdout.index("The film ends") < done.stdout.rindex("nas: Stopping")
 
 
 @pytest.mark.exhaustive
@@ -90,10 +91,10 @@ def test_edited_example_can_be_powered_on_afterwards_and_its_addresses_receive_n
             doctor = run_in_demo(directory, *CLI, "doctor")
         contacted, _, _ = select.select([tcp, udp], [], [], 0)
 
-    assert power_commands(text) == [("attic", "on"), ("attic", "off")]
+    assert power_commands(text) == [("attic", "on"), ("attic", "off")] * 2
     assert "idle timeout of 4m" in text
     assert on.returncode == 0, on.stdout + on.stderr
-    assert (directory / "power-ledger.jsonl").read_text().count('"command": "on"') == 2
+    assert (directory / "power-ledger.jsonl").read_text().count('"command": "on"') == 3
     assert doctor.returncode == 0, doctor.stdout + doctor.stderr
     assert not contacted
     assert not trace.exists()
@@ -104,6 +105,7 @@ def test_edited_example_can_be_powered_on_afterwards_and_its_addresses_receive_n
     ("name", "changes", "code", "message"),
     [
         ("nas", {"allowed: [192.0.2.51]": "allowed: []"}, 2, "probes.allowed"),
+        ("nas", {"wakeOnConnection:\n  enabled: true": ""}, 1, "a TV cannot wake nas"),
         ("backup", {"idleTimeout": "idleTimout"}, 2, "idleTimout"),
         ("gaming-pc", {"comm:steam": "comm:lutris"}, 1, "Steam did not reclaim the PC"),
         ("ollama", {"minReplicaCount: 0": "minReplicaCount: 1"}, 1, "ollama-1 did not power off"),

@@ -20,6 +20,7 @@ from homelab_simulation.demo import pool
 from homelab_simulation.demo.example_files import PROBE_HOST, ExampleFiles, shorten_timeouts, steps_of
 from homelab_simulation.demo.scenarios.base import TIMEOUT_MARGIN, Scenario
 from homelab_simulation.demo.summary import fetch, parse_ledger, power_commands_section, timeline
+from homelab_simulation.demo.watcher import DemoWatcher
 from homelab_simulation.machines.spec import Power
 from homelab_simulation.nut import SimulatedNutServer
 
@@ -52,23 +53,32 @@ class ExamplePlayer(Scenario):
         ups: The UPS that the pools read.
         speed_up: The times in the files are divided by this.
         client: The API client. Available while the steps run.
+        watcher: The simulated watcher, if the example enables it. Available while the steps run.
     """
 
     client: Client
     _bmc: str
+    _kubeconfig: str
 
     def __init__(self, options: ScenarioOptions, directory: Path, children: ChildProcesses, screen: Screen) -> None:
         self.files = ExampleFiles(options.example)
         self.ups = SimulatedNutServer()
         self.speed_up = options.time_factor * (1 if options.time_factor == 1 else _EXTRA_SPEED_UP)
         self._replaced: dict[str, str] = {}
+        self.watcher: DemoWatcher | None = None
+        self._has_watcher = bool(self.files.value("wakeOnConnection.enabled"))
         super().__init__(
             options,
             directory,
             children,
             screen,
             machines=self.files.machines(),
-            manager_flags=("--grpc-address=", f"--allowed-probe={PROBE_HOST}", f"--ups-server={self.ups.address}"),
+            manager_flags=(
+                "--grpc-address=",
+                f"--allowed-probe={PROBE_HOST}",
+                f"--ups-server={self.ups.address}",
+                *(["--wake-on-connection"] if self._has_watcher else []),
+            ),
             # The sandbox's own node has the address of PROBE_HOST, and a probe must not reach a node.
             sandbox_flags=("--no-host-node",),
             wake_on_lan=bool(self.files.value("wakeOnLan.enabled", default=True)),
@@ -77,7 +87,7 @@ class ExamplePlayer(Scenario):
     @override
     def run_steps(self, client: Client, endpoints: SandboxEndpoints) -> None:
         """Apply the files and play the use case."""
-        self.client, self._bmc = client, endpoints.bmc
+        self.client, self._bmc, self._kubeconfig = client, endpoints.bmc, endpoints.kubeconfig
         with self.ups:
             running = sum(m["initiallyOn"] and not m["behaviour"].get("join_refused") for m in self._machines)
             self.wait("the nodes did not register", lambda now: len(now.nodes) >= running)
@@ -95,10 +105,19 @@ class ExamplePlayer(Scenario):
 
     @override
     def add_examples(self, client: Client) -> None:
-        """Keep the UPS reachable after this process has exited."""
+        """Keep the UPS and the watcher running after this process has exited."""
         del client
+        if self.watcher:
+            self.watcher, arguments = None, [self._kubeconfig, self._bmc, str(self._options.time_factor)]
+            self._children.start("watcher", arguments, module="homelab_simulation.demo.watcher")
         if any(group.spec.ups for group in self.files.pools):
             self._children.start("UPS", [self.ups.address.partition(":")[2]], module="homelab_simulation.nut")
+
+    @override
+    def _refresh_snapshot(self, client: Client) -> PoolSnapshot:
+        if self.watcher:
+            self.watcher.catch_up()
+        return super()._refresh_snapshot(client)
 
     @override
     def report(self, outcome: ScenarioResult) -> RenderableType:
@@ -112,6 +131,8 @@ class ExamplePlayer(Scenario):
             replaced["Probe"] = "it asks the simulator whether the machine is up"
         if any(slot.spec.activity_check for slot in self.files.slots):
             replaced["Activity check"] = "its Job asks the simulator whether the machine is in use"
+        if self._has_watcher:
+            replaced["Watcher"] = "its real decisions run on a simulated network. No frame is sent"
         if self.speed_up != 1:
             replaced["Time"] = (
                 f"the pools' idle and UPS times are divided by {self.speed_up:g}, "
@@ -220,6 +241,9 @@ class ExamplePlayer(Scenario):
         if self.files.value("agent.enabled"):
             self.client.create_json(Namespace, {"metadata": {"name": names.AGENT_NAMESPACE}}, None)
             self.create(_agent_daemon_set())
+        if self._has_watcher:
+            self.client.create_json(Namespace, {"metadata": {"name": names.WATCHER_NAMESPACE}}, None)
+            self.watcher = DemoWatcher(self.client, self._bmc, self._options.time_factor)
         for file, body in self.files.manifests():
             match body["kind"]:
                 case "Group":

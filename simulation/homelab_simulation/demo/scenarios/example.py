@@ -16,6 +16,7 @@ from homelab_autoscaler.reclaim.config_map import render_config
 from homelab_autoscaler.runtime import MergePatch
 from homelab_simulation.demo.example_player import ExamplePlayer
 from homelab_simulation.demo.workstation import Deployment
+from homelab_simulation.lan import LanClient
 from homelab_simulation.machines.spec import Power
 
 if TYPE_CHECKING:
@@ -29,7 +30,7 @@ _KEDA_COOLDOWN: Final = 300
 _ORDER_MARGIN: Final = 2.0
 """Power commands that are due within this many real seconds may arrive in any order."""
 _FILM: Final = "a Jellyfin stream is playing"
-_FILM_SECONDS: Final = 600
+_FILM_SECONDS: Final = 300
 """How long the film continues after the activity check has found it."""
 _CHECK_SECONDS: Final = 900
 """An upper limit for the time between two activity checks."""
@@ -91,6 +92,8 @@ def _nas(demo: ExamplePlayer) -> None:
     if demo.files.slots[0].spec.activity_check is None:
         raise CommandError(f"{machine} never powers off. Set spec.activityCheck in {demo.files.directory}/pool.yaml")
     _run_backup(demo, "The pod mounts a share of the NAS")
+    _power_off_when_idle(demo, machine)
+    _wake_with_tv(demo)
     demo.set_use(machine, _FILM)
     seconds = _idle_seconds(demo, machine)
     demo.step(f"You start a film. After the idle timeout of {format_age(seconds)}, the operator checks for use")
@@ -101,12 +104,26 @@ def _nas(demo: ExamplePlayer) -> None:
     )
     demo.step(f"The activity check reports the film, so {machine} stays on")
     demo.pause(_FILM_SECONDS)
-    if demo.received("off"):
+    if demo.received("off")[1:]:
         raise CommandError(f"{machine} was powered off during the film")
     demo.set_use(machine, "")
     demo.step(f"The film ends. After two checks in a row find no use, the operator powers off {machine}")
     demo.wait_until_off(machine, after=2 * _CHECK_SECONDS)
     demo.step(f"{machine} is off again")
+
+
+def _wake_with_tv(demo: ExamplePlayer) -> None:
+    slot = demo.files.slots[0]
+    if demo.watcher is None or slot.spec.wake_on_connection is None:
+        raise CommandError(
+            f"a TV cannot wake {slot.name}. Set spec.wakeOnConnection in {demo.files.directory}/pool.yaml, "
+            "and wakeOnConnection.enabled in values.yaml"
+        )
+    segment, port = demo.watcher.segment(slot.name), slot.spec.wake_on_connection.ports[-1]
+    demo.wait(f"the watcher did not answer for {slot.name}", lambda _: segment.is_held)
+    demo.step(f"The TV connects to port {port} of {slot.name}. The watcher reports that, and the operator powers it on")
+    segment.clients.append(LanClient("192.0.2.20", port, "tv.lan"))
+    demo.wait_until_on(slot.name)
 
 
 def _run_backup(demo: ExamplePlayer, reason: str) -> None:
