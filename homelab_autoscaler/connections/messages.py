@@ -7,6 +7,8 @@ from typing import Annotated, Final, Self
 from pydantic import BaseModel, ConfigDict, Field, ValidationError
 from pydantic.alias_generators import to_camel
 
+from homelab_autoscaler.slot.machine_addresses import HOST_NAME_PATTERN
+
 TARGETS: Final = "targets"
 """The operator's ConfigMap. It has a `Target` for each machine, under the key `<namespace>.<name>`."""
 REPORTS: Final = "reports"
@@ -15,8 +17,6 @@ HEARTBEAT_INTERVAL: Final = 60.0
 HEARTBEAT_TIMEOUT: Final = 3 * HEARTBEAT_INTERVAL
 """After so many seconds without a new report, the operator ignores the watcher, and the watcher stops answering."""
 MAX_SERIES: Final = 32
-HOST_NAME_PATTERN: Final = r"^[-.0-9A-Z_a-z]{0,253}$"
-"""A client may choose its own DNS name, so no other name is shown."""
 
 type Mac = Annotated[str, Field(pattern=r"^([0-9a-f]{2}:){5}[0-9a-f]{2}$")]
 type Port = Annotated[int, Field(ge=1, le=65535)]

@@ -1,5 +1,6 @@
 """The record of the connections to a machine that is down. `connections/decisions.py` changes it."""
 
+import re
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import Annotated
@@ -7,10 +8,10 @@ from typing import Annotated
 from pydantic import AfterValidator
 
 from homelab_api import names
-from homelab_api.addresses import host_fix
+from homelab_autoscaler.slot.machine_addresses import HOST_NAME_PATTERN
 from homelab_autoscaler.slot.record import Count, RecordWithDefaults, Text, Time
 
-_HostName = Annotated[Text, AfterValidator(lambda name: "" if ":" in name or host_fix(name) else name)]
+_HostName = Annotated[Text, AfterValidator(lambda name: name if re.fullmatch(HOST_NAME_PATTERN, name) else "")]
 """Messages quote the name, so anything that could be markup reads as no name."""
 
 

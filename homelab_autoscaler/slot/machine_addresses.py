@@ -2,13 +2,16 @@
 
 import socket
 from ipaddress import IPv4Address, IPv6Address, ip_address
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from homelab_api.core import CoreNode
     from homelab_api.v2alpha1 import Node
+
+HOST_NAME_PATTERN: Final = r"^[-.0-9A-Z_a-z]{0,253}$"
+"""A client may choose its own DNS name, so no other name is shown."""
 
 
 def parse_ip(host: str) -> IPv4Address | IPv6Address | None:

@@ -8,7 +8,7 @@ from concurrent.futures import Future, wait
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from homelab_autoscaler.connections.messages import HOST_NAME_PATTERN
+from homelab_autoscaler.slot.machine_addresses import HOST_NAME_PATTERN
 
 if TYPE_CHECKING:
     from collections.abc import Collection
