@@ -77,9 +77,9 @@ test: $(TEST_ENV) ## Run the short test suite; use this before each commit (SUIT
 .PHONY: test-all
 test-all: ## Run all suites that need no container engine (needs root and micromamba)
 	@failed=0; for suite in short slow exhaustive; do $(MAKE) --no-print-directory test SUITE=$$suite || failed=1; done; \
-	$(MAKE) --no-print-directory parallel-checks SAMPLE= PARTNERS=partners SCENARIOS='cluster and not kubelet' \
-		CHECKS="test-cluster test-partners test-security test-argocd test-home-assistant test-chart test-runtime \
-		test-monitoring test-web-ui test-kinds test-scheduler fuzz" || failed=1; \
+	$(MAKE) --no-print-directory parallel-checks SAMPLE= PARTNERS=partners FRAMES=frames SCENARIOS='cluster and not kubelet' \
+		CHECKS="test-cluster test-partners test-security test-connections test-argocd test-home-assistant test-chart \
+		test-runtime test-monitoring test-web-ui test-kinds test-scheduler fuzz" || failed=1; \
 	$(MAKE) --no-print-directory test-upgrade || failed=1; \
 	$(MAKE) --no-print-directory bench BRIEF=1 ARGS= || failed=1; \
 	exit $$failed
@@ -193,8 +193,8 @@ parallel-checks: tools
 test-cluster: $(TEST_ENV)
 	@$(BIN)/python -m pytest -v --tb=short -m '$(SCENARIOS)' -p no:randomly test/e2e/cluster $(ARGS)
 
-# Network tools and real servers for the tests of the power drivers and the activity check.
-SERVERS := busybox curl dropbear-bin e2fsprogs gnutls-bin ipmitool iproute2 iputils-ping libvirt-clients mosquitto mosquitto-clients nftables nginx-light nut-server openipmi openssh-server openssl procps restic rsync samba screen smbclient snmp snmpd sudo tmux
+# Network tools and real servers for the tests of the power drivers, the activity check and the watcher.
+SERVERS := busybox curl dhcpcd-base dnsmasq-base dropbear-bin e2fsprogs gnutls-bin ipmitool iproute2 iputils-ping libvirt-clients mosquitto mosquitto-clients nftables nginx-light nut-server openipmi openssh-server openssl procps restic rsync samba screen smbclient snmp snmpd sudo tmux
 TALOS := $(abspath $(VENV))/talos
 
 .PHONY: servers
@@ -220,6 +220,13 @@ CHART_TESTS := PATH="$(HELM)/bin:$$PATH" $(BIN)/python -m pytest -m 'chart$(if $
 real-server: $(TEST_ENV)
 	@test -n "$$KUBEBUILDER_ASSETS" -o -x $(REAL)/bin/kube-apiserver || \
 		$(CONDA) $(REAL) --no-deps kubernetes-server=1.34.3 etcd=3.4.16
+
+FRAMES ?= frames and not exhaustive
+# Test the watcher with real frames in network namespaces (needs root and micromamba). The tests mostly wait.
+.PHONY: test-connections
+test-connections: servers real-server
+	@$(AS_ROOT) env PATH="$$PATH:/usr/sbin:/sbin" REAL_CONTROL_PLANE=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} \
+		$(BIN)/python -m pytest -m '$(FRAMES)' test/integration/connections $(ARGS)
 
 .PHONY: helm
 helm: $(INSTALLED)-installer
