@@ -13,7 +13,6 @@ from homelab_api import names
 from homelab_api.v2alpha1 import Call, Node
 from homelab_autoscaler.power.activity import MAX_REASON_LENGTH
 from homelab_autoscaler.power.result import Activity
-from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.connection_record import Connection, ConnectionRecord
 from homelab_simulation.demo.processes import ChildProcesses
@@ -74,10 +73,10 @@ def test_long_name_of_a_client_fits_on_a_phone(lab, page):
         "power": {"startup": {"wakeOnLan": {"mac": "52:54:00:00:02:51"}}},
         "wakeOnConnection": {"ports": [22, 445, 8096], "ignoreClients": ["192.0.2.128/28"]},
     }
-    client.create_json(Node, {"metadata": metadata, "spec": spec}, namespace)
+    slot = client.create_json(Node, {"metadata": metadata, "spec": spec}, namespace)
     ready = {"type": "WakeOnConnectionReady", "status": "True", "reason": "Watching", "message": ""}
     status = {"conditions": [ready | {"lastTransitionTime": now.isoformat()}]}
-    client.patch_status(Node, "nas", namespace, MergePatch({"status": status}))
+    client.patch_status(slot, status)
 
     page.locator(f'[id="row/{namespace}/nas"]').get_by_role("link").first.tap()
 
@@ -87,5 +86,4 @@ def test_long_name_of_a_client_fits_on_a_phone(lab, page):
     page.screenshot(path="/tmp/if_phone.png")
     page.set_viewport_size({"width": 1200, "height": 700})
     page.screenshot(path="/tmp/if_desk.png")
-    page.set_viewport_size(PHONE["viewport"])  # TEMP
     assert_usable(page)
