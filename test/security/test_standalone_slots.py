@@ -14,6 +14,7 @@ SLOTS = f"/apis/{names.GROUP}/v2alpha1/namespaces/homelab-pools/nodes"
 POD = {"image": "local", "command": ["true"]}
 BMC = {"redfish": {"address": "https://192.0.2.9", "secretName": "bmc", "caSecretName": "ca"}}
 CHECK = {"http": {"address": "http://192.0.2.1", "request": {"path": "/"}, "inUseValues": ["1"], "idleValues": ["0"]}}
+WAKE = "spec.wakeOnConnection"
 NODE_FIELDS = {
     "nodeCapacity": {"cpu": "1"},
     "nodeLabels": {"a": "b"},
@@ -28,6 +29,10 @@ NODE_FIELDS = {
 
 def tcp(host="127.0.9.1", port=1):
     return {"tcpSocket": {"host": host, "port": port}}
+
+
+def waking(**fields):
+    return {"wakeOnConnection": {"ports": [445], **fields}}
 
 
 def slot(name="standalone", **spec):
@@ -76,6 +81,14 @@ def api(cluster):
         ({"probe": tcp("127.0.9.7")}, '"127.0.9.7" belongs to node probed', "kubernetesNodeName: probed"),
         ({"probe": tcp("::ffff:127.0.9.7")}, "belongs to node probed", "correct the address"),
         ({"probe": tcp() | {"aliases": ["a", "FD00:0::7"]}}, "spec.probe.aliases[1]", "correct the address"),
+        *((waking(ports=[22, port]), f"{WAKE}.ports[1]", "from 1 to 65535") for port in (0, -1, 65536)),
+        (waking(ports=[]), f"{WAKE}.ports", "at least 1"),
+        *(
+            (waking(ignoreClients=[entry]), f"{WAKE}.ignoreClients[0]", "write it like 192.168.1.9")
+            for entry in ("tv.lan", "10.0.0.256", "10.0.0.0/33", "10.0.0.01", "10.0.0.1-10.0.0.9", "fd00::1", "")
+        ),
+        (waking(ignoreClients=["10.0.0.9/24"]), f"{WAKE}.ignoreClients[0]", "10.0.0.9 for one client, or 10.0.0.0/24"),
+        (waking() | {"probe": None, "kubernetesNodeName": "node-a", "shutdownPodSpec": POD}, WAKE, "remove it"),
     ],
 )
 def test_invalid_slot_is_rejected_with_field_and_fix(api, spec, problem, fix):
@@ -89,6 +102,7 @@ def test_invalid_slot_is_rejected_with_field_and_fix(api, spec, problem, fix):
     [
         ({"probe": tcp("nas.lan") | {"aliases": ["192.0.2.1"]}}, ""),
         ({"probe": tcp() | {"aliases": [f"{number}{'.a' * 125}" for number in range(16)]}}, ""),
+        (waking(ports=[1, 65535], ignoreClients=["10.0.0.9", "10.0.0.9/32", "0.0.0.0/0"]), ""),
         ({"nodeLabels": {}, "nodeTaints": [], "allowControlPlane": False}, ""),
         ({"startupPodSpec": None, "power": {"startup": BMC}}, ""),
         ({"shutdownPodSpec": POD, "activityCheck": CHECK}, ""),

@@ -81,6 +81,13 @@ def render_kustomization(folder: str = "config/default") -> list[dict]:
     return [body for body in yaml.load_all(kubectl("kustomize", str(ROOT / folder)).stdout, yaml.CSafeLoader) if body]
 
 
+def component_objects(name: str) -> list[dict]:
+    """Return the objects that a Kustomize component adds, except its Deployment. A Namespace comes first."""
+    paths = sorted(path for path in (ROOT / "config/components" / name).glob("*.yaml") if path.stem != "kustomization")
+    objects = (body for path in paths for body in yaml.load_all(path.read_text(), yaml.CSafeLoader))
+    return sorted((body for body in objects if body["kind"] != "Deployment"), key=lambda b: b["kind"] != "Namespace")
+
+
 @dataclass(frozen=True)
 class AuthorizationDecision:
     """An authorization decision about one request of the operator."""

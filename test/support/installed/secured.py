@@ -80,7 +80,7 @@ class SecuredCluster(InstalledCluster):
         """Run the operator with its ServiceAccount's token. A process with the same flags is reused."""
         if flags != self._operator_flags:
             self.stop_operator()
-            self._process = self._operator.enter_context(self.manager(*flags))
+            self.operator_process = self._operator.enter_context(self.manager(*flags))
             self._operator_flags = flags
 
     def stop_operator(self) -> None:
@@ -92,7 +92,7 @@ class SecuredCluster(InstalledCluster):
     def operator_killed(self) -> Iterator[None]:
         """Kill the operator with SIGKILL, and start it again with the same flags afterwards."""
         flags = self._operator_flags or ()
-        self._process.kill()
+        self.operator_process.kill()
         with contextlib.suppress(AssertionError):  # The exit code is not 0.
             self.stop_operator()
         yield
