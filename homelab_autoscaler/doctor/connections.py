@@ -65,7 +65,7 @@ def _check_machine(state: DoctorState, snapshot: SlotSnapshot, settings: Setting
     else:
         has_listed = any(client.cause == LISTED for client in report.ignored_clients)
         exception = " A person or a program at an address in ignoreClients cannot wake it." if has_listed else ""
-        yield check.passed(report.text + exception, name)
+        yield check.passed(f"Ready: {sanitize_message(condition.message)}.{exception}", name)
     yield from (check.warning(problem, name, fix=fix) for problem, fix in local_name_problems(slot))
     for client in report.ignored_clients:
         if client.cause != LISTED:

@@ -83,7 +83,4 @@ def test_long_name_of_a_client_fits_on_a_phone(lab, page):
     expect(page.locator("#woken")).to_contain_text(laptop.describe())
     expect(page.locator("#connections")).to_contain_text(laptop.describe())
     expect(page.locator("#connections")).to_contain_text("port 22, 445 or 8096 wakes the machine")
-    page.screenshot(path="/tmp/if_phone.png")
-    page.set_viewport_size({"width": 1200, "height": 700})
-    page.screenshot(path="/tmp/if_desk.png")
     assert_usable(page)

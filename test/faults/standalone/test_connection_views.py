@@ -73,7 +73,7 @@ def wait_until_ignored(cluster):
 
 def test_views_show_the_ports_and_then_who_woke_the_machine(cluster, watcher):
     add_sleeping_nas(cluster, watcher, slot=connection_slot_spec(22, 445, 8096))
-    assert findings(cluster) == "PASS WakeOnConnection A connection to port 22, 445 or 8096 wakes the machine. "
+    assert re.fullmatch(f"PASS .* 8096 of {ADDRESS} wakes the machine. The watcher runs on .*", findings(cluster))
     assert "not requested; a connection to port 22, 445 or 8096 wakes it" in run_cli(cluster, "status")
     assert_shown(cluster, "stays off until it is requested, for example by a connection to port 22")
     assert (explained(cluster)["wokenBy"], ignored(cluster)) == (None, [])
