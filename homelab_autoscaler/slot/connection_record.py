@@ -3,14 +3,17 @@
 import re
 from dataclasses import dataclass
 from enum import StrEnum
+from ipaddress import IPv4Address
 from typing import Annotated
 
 from pydantic import AfterValidator
 
 from homelab_api import names
+from homelab_autoscaler.power.result import MacAddress
 from homelab_autoscaler.slot.machine_addresses import HOST_NAME_PATTERN
 from homelab_autoscaler.slot.record import Count, RecordWithDefaults, Text, Time
 
+_Address = Annotated[Text, AfterValidator(lambda text: str(IPv4Address(text)))]
 _HostName = Annotated[Text, AfterValidator(lambda name: name if re.fullmatch(HOST_NAME_PATTERN, name) else "")]
 """Messages quote the name, so anything that could be markup reads as no name."""
 
@@ -19,7 +22,7 @@ _HostName = Annotated[Text, AfterValidator(lambda name: name if re.fullmatch(HOS
 class Connection:
     """A client and the port that it connects to."""
 
-    client: Text
+    client: _Address
     """The client's IP address."""
     port: Count
     """The machine's port."""
@@ -76,7 +79,7 @@ class IgnoredConnection:
 class ClientWake:
     """An entry of `ConnectionRecord.wakes`."""
 
-    client: Text
+    client: _Address
     """The client's IP address."""
     at: Time
     """The time of its request."""
@@ -89,7 +92,7 @@ class ConnectionRecord(RecordWithDefaults):
     annotation = f"{names.GROUP}/connections"
     operator_only = True
 
-    mac: Text = ""
+    mac: MacAddress = ""
     """The machine's MAC address, as the watcher last saw it."""
     request: ConnectionRequest | None = None
     """The latest request."""

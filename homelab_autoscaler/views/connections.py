@@ -1,6 +1,5 @@
 """Describes who woke a machine and which connections wake it, for `init`, `doctor`, `explain` and the web UI."""
 
-from contextlib import suppress
 from dataclasses import replace
 from ipaddress import IPv4Address
 from typing import TYPE_CHECKING, Final
@@ -33,8 +32,8 @@ _NEXT_TIME: Final = "IgnoredNextTime"
 _UNTIL_QUIET: Final = "That ends after six minutes without an attempt."
 _EXPLANATIONS: Final = {
     IgnoreCause.REPEATED: (
-        "is ignored, because it connected within six minutes of each of the last two power-offs, as a mount or a "
-        f"monitor does. {_UNTIL_QUIET}"
+        "is ignored, because it connected within six minutes of this power-off and of an earlier one, as a mount or "
+        f"a monitor does. {_UNTIL_QUIET}"
     ),
     IgnoreCause.NOT_POWERED_OFF: (
         "is ignored, because it connected within six minutes after the machine went off without a command from the "
@@ -100,10 +99,9 @@ def _detected_clients(slot: Node) -> Iterator[IgnoredClient]:
     if record.boot_id != Boot.read(slot).id:  # The machine has booted since these echoes.
         causes = dict.fromkeys(record.echoes, _NEXT_TIME) | causes
     for connection, cause in causes.items():
-        with suppress(ValueError):  # A user can edit the record if there is no admission policy.
-            if target and target.accepts(IPv4Address(connection.client), connection.port):
-                ignored = _ignored_client(connection.client, f"{connection.describe()},", cause)
-                yield replace(ignored, name=connection.name or None, port=connection.port)
+        if target and target.accepts(IPv4Address(connection.client), connection.port):
+            ignored = _ignored_client(connection.client, f"{connection.describe()},", cause)
+            yield replace(ignored, name=connection.name or None, port=connection.port)
 
 
 def _ignored_client(address: str, subject: str, cause: str) -> IgnoredClient:

@@ -125,7 +125,7 @@ def test_mount_is_announced_then_shown_as_ignored_and_left_out_of_the_report(clu
 
     assert ignored(cluster) == [(LAPTOP, "annas-laptop.lan", 445, "Repeated"), listed]
     assert_shown(cluster, f"annas-laptop.lan at {LAPTOP}, port 445, is ignored.*128/28 is ignored.*{CAVEAT}")
-    assert re.search(f"PASS .*ignoreClients.*\nWARN .*{LAPTOP}.* last two power-offs.*{CAVEAT}", findings(cluster))
+    assert re.search(f"PASS .*ignoreClients.*\nWARN .*{LAPTOP}.* an earlier one.*{CAVEAT}", findings(cluster))
     for report in (report_while_on, bug_report(cluster)):
         assert not re.findall(f".*(?:annas|{LAPTOP}|192.0.2.128).*", report)
         assert f"host: {ADDRESS}" in report
