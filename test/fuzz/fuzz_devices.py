@@ -1,16 +1,22 @@
-"""Fuzz functions for the replies of power devices. `fuzz_table.py` lists them."""
+"""Fuzz functions for the replies of power devices, and for network frames. `fuzz_table.py` lists them."""
 
 import io
 import socket
 from contextlib import ExitStack, closing, suppress
+from ipaddress import IPv4Address
 from itertools import cycle
 from types import SimpleNamespace
 from unittest.mock import patch
 
 from fuzz_target import assert_short
+from lan import packets
 
+from homelab_autoscaler.connections.messages import Target
+from homelab_autoscaler.connections.watcher import frames
+from homelab_autoscaler.connections.watcher.proxy import AddressProxy, Station
 from homelab_autoscaler.power.driver import DriverContext, NoMeterError, PowerError
 from homelab_autoscaler.power.drivers.mqtt import MqttDriver
+from homelab_autoscaler.power.drivers.wake_on_lan import magic_packet
 from homelab_autoscaler.power.meter import plausible_watts
 from homelab_autoscaler.power.request import PowerRequest
 from homelab_autoscaler.power.result import PowerResult
@@ -72,6 +78,32 @@ def nut_replies(data):
     replies = cycle(data.decode("ascii", "replace").split("\n"))
     charge = read_state(lambda _: next(replies), "rack", ["USERNAME a"]).charge
     assert charge is None or 0 <= charge <= 100
+
+
+_MACHINE = Target(address="192.0.2.51", ports=(445,), mac="52:54:00:00:00:51", is_down=True, is_shut_down=True)
+_NODE = Station("52:54:00:00:00:02", IPv4Address("192.0.2.2"))
+
+
+def valid_frames():
+    mac, client, address = "52:54:00:00:00:20", "192.0.2.20", _MACHINE.address
+    placeholder = AddressProxy(_MACHINE, _NODE, 0).placeholder
+    for packet in (packets.tcp(client, address, 445), packets.udp(client, address, magic_packet(_MACHINE.mac))):
+        yield packets.ip_frame(mac, placeholder, packet)
+    yield from (packets.arp(mac, sender, address) for sender in (client, address))
+
+
+def frame(data):
+    """Pass the frame to a watcher that holds the address, and let the machine boot."""
+    if not (received := frames.parse(data)):
+        return
+    proxy = AddressProxy(_MACHINE, _NODE, 0)
+    for now in (1, 2, 3, 10):
+        proxy.tick(now)
+    actions = proxy.receive(received, 10)
+    proxy.report(10).serialize()
+    proxy.receive(frames.parse(packets.arp(_MACHINE.mac, _MACHINE.address, _NODE.ip)), 11)
+    for action in (*actions, *proxy.port_opened(445)):
+        assert not isinstance(action, frames.Frame) or type(frames.parse(frames.build(action))) is type(action)
 
 
 def power_request(data):

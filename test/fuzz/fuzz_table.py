@@ -251,6 +251,7 @@ TARGETS = (
         ['OK\nVAR rack ups.status "OB LB"\nVAR rack battery.charge "39.5"', "OK\nERR DATA-STALE"],
         ["OL", "FSD", "CAL", "ERR VAR-NOT-SUPPORTED", '«"»'],
     ),
+    Target("frame", devices.frame, (), list(devices.valid_frames())),
     Target(
         "mqtt",
         devices.mqtt_message,

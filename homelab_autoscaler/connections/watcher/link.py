@@ -1,6 +1,5 @@
 """The sockets through which the watcher stands in for one machine. See packet(7) and arp(7)."""
 
-import array
 import fcntl
 import selectors
 import socket
@@ -12,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 import structlog
 
 from homelab_autoscaler.connections.watcher import frames
-from homelab_autoscaler.connections.watcher.packet_filter import INSTRUCTION, MAX_FRAME_SIZE, build_filter
+from homelab_autoscaler.connections.watcher.packet_filter import MAX_FRAME_SIZE, attach_filter, build_filter
 from homelab_autoscaler.connections.watcher.proxy import Action, AddressProxy, CheckPort, SetNeighbour
 from homelab_autoscaler.util.own_traffic import marked_socket
 
@@ -31,7 +30,6 @@ _FRAMES_PER_READ: Final = 64
 _SOL_PACKET: Final = 263
 _PACKET_ADD_MEMBERSHIP: Final = 1
 _PACKET_MR_UNICAST: Final = 3
-_SO_ATTACH_FILTER: Final = 26
 _SIOCGARP: Final = 0x8954
 _SIOCSARP: Final = 0x8955
 _ARPHRD_ETHER: Final = 1
@@ -39,8 +37,6 @@ _ATF_COM: Final = 0x2
 _ATF_PERM: Final = 0x4
 _MEMBERSHIP: Final = struct.Struct("=iHH8s")
 """packet_mreq: interface index, type, address length and address."""
-_PROGRAM: Final = struct.Struct("@HP")
-"""sock_fprog: the number of instructions, and a pointer to them."""
 _NEIGHBOUR: Final = struct.Struct("=H2x4s8xH14si16x16s")
 """arpreq: the IP address and the MAC address, each with its family, flags and the interface's name."""
 
@@ -103,9 +99,7 @@ class Link:
         proxy = self.proxy
         ports, sources = proxy.target.ports, proxy.awaited_sources(now)
         if (ports, sources) != self._filtered_for:
-            code = array.array("B", build_filter(proxy.target.address, proxy.placeholder, ports, sources))
-            program = _PROGRAM.pack(len(code) // INSTRUCTION.size, code.buffer_info()[0])
-            self._socket.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, program)
+            attach_filter(self._socket, build_filter(proxy.target.address, proxy.placeholder, ports, sources))
             self._filtered_for = (ports, sources)
 
     def _perform(self, actions: Iterable[Action]) -> None:

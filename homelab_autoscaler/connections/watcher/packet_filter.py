@@ -3,6 +3,7 @@
 See https://docs.kernel.org/networking/filter.html. A load beyond the end of a frame drops that frame.
 """
 
+import array
 import socket
 import struct
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -21,8 +22,11 @@ if TYPE_CHECKING:
     from ipaddress import IPv4Address
 
 MAX_FRAME_SIZE: Final = 1514
-INSTRUCTION: Final = struct.Struct("=HBBI")
+_INSTRUCTION: Final = struct.Struct("=HBBI")
 """sock_filter: the operation, how many instructions to skip if a comparison is true and if it is false, and a value."""
+_PROGRAM: Final = struct.Struct("@HP")
+"""sock_fprog: the number of instructions, and a pointer to them."""
+_SO_ATTACH_FILTER: Final = 26
 
 _LOAD_BY_SIZE: Final = {4: 0x00, 2: 0x08, 1: 0x10}
 _FROM_FRAME_START: Final = 0x20
@@ -76,7 +80,14 @@ def build_filter(address: IPv4Address, placeholder: str, ports: Iterable[int], s
         *([*is_for_us, *is_syn, _Match(_TCP_PORT, 2, port, after_ip_header=True)] for port in ports),
         [*is_for_us, *is_magic],
     ]
-    return b"".join(map(_accept_if, alternatives)) + INSTRUCTION.pack(_RETURN, 0, 0, 0)
+    return b"".join(map(_accept_if, alternatives)) + _INSTRUCTION.pack(_RETURN, 0, 0, 0)
+
+
+def attach_filter(receiver: socket.socket, program: bytes) -> None:
+    """Replace the socket's filter. Raises OSError."""
+    code = array.array("B", program)
+    pointer = _PROGRAM.pack(len(code) // _INSTRUCTION.size, code.buffer_info()[0])
+    receiver.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, pointer)
 
 
 def _has_mac(offset: int, mac: str) -> list[_Match]:
@@ -86,17 +97,17 @@ def _has_mac(offset: int, mac: str) -> list[_Match]:
 
 def _accept_if(matches: Sequence[_Match]) -> bytes:
     """Return instructions that accept the frame if everything matches, and otherwise continue after their end."""
-    code = INSTRUCTION.pack(_RETURN, 0, 0, MAX_FRAME_SIZE)
+    code = _INSTRUCTION.pack(_RETURN, 0, 0, MAX_FRAME_SIZE)
     for match in reversed(matches):
-        code = _load(match) + INSTRUCTION.pack(_JUMP_IF_EQUAL, 0, len(code) // INSTRUCTION.size, match.value) + code
+        code = _load(match) + _INSTRUCTION.pack(_JUMP_IF_EQUAL, 0, len(code) // _INSTRUCTION.size, match.value) + code
     return code
 
 
 def _load(match: _Match) -> bytes:
     size = _LOAD_BY_SIZE[match.size]
     if match.after_ip_header:
-        code = INSTRUCTION.pack(_SET_INDEX_TO_IP_HEADER_SIZE, 0, 0, _IP_HEADER)
-        code += INSTRUCTION.pack(size | _FROM_INDEX, 0, 0, _IP_HEADER + match.offset)
+        code = _INSTRUCTION.pack(_SET_INDEX_TO_IP_HEADER_SIZE, 0, 0, _IP_HEADER)
+        code += _INSTRUCTION.pack(size | _FROM_INDEX, 0, 0, _IP_HEADER + match.offset)
     else:
-        code = INSTRUCTION.pack(size | _FROM_FRAME_START, 0, 0, match.offset)
-    return code + INSTRUCTION.pack(_AND, 0, 0, match.mask) if match.mask else code
+        code = _INSTRUCTION.pack(size | _FROM_FRAME_START, 0, 0, match.offset)
+    return code + _INSTRUCTION.pack(_AND, 0, 0, match.mask) if match.mask else code
