@@ -5,9 +5,11 @@ import binascii
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.conditions import sanitize_message
+from homelab_api.conditions import find_condition, sanitize_message
 from homelab_api.crd import definitions
 from homelab_api.meta import join_first
+from homelab_api.v2alpha1 import SlotCondition
+from homelab_autoscaler.connections.conditions import WATCHER_DISABLED
 from homelab_autoscaler.doctor.finding import DoctorCheck, Finding
 from homelab_autoscaler.doctor.migration import must_move
 from homelab_autoscaler.doctor.state import INVALID_TEST_FIELD
@@ -15,6 +17,7 @@ from homelab_autoscaler.install.policies import default_policies
 from homelab_autoscaler.install.policies.agent import agent_policies
 from homelab_autoscaler.install.policies.slots import SLOT_POLICY_NAME
 from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_policies
+from homelab_autoscaler.install.policies.watcher import watcher_policy
 from homelab_autoscaler.install.roles import InstallNamespaces
 from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
 from homelab_autoscaler.notifications.certificate_expiry import EXPIRY_WARNING
@@ -153,10 +156,12 @@ def _missing_policies(state: DoctorState) -> list[str]:
     """Return the default policies, and those of the features in use, that are known not to deny requests."""
     if state.enforced_policies is None:
         return []
+    watched = (find_condition(slot.status.conditions, SlotCondition.WAKE_ON_CONNECTION_READY) for slot in state.slots)
     expected = [
         *default_policies(InstallNamespaces()),
         *(wake_on_lan_policies(InstallNamespaces()) if any(map(uses_wake_on_lan, state.slots)) else ()),
         *(agent_policies() if state.agent_pods else ()),
+        *([watcher_policy()] if any(found and found.reason != WATCHER_DISABLED.reason for found in watched) else ()),
     ]
     expected_names = [*(policy.name for policy in expected), *state.action_accounts]
     return [name for name in expected_names if name not in state.enforced_policies]

@@ -260,6 +260,10 @@ CASES = {
         lambda _: {"action_accounts": [WEB_ACCOUNT]},
         (DoctorCheck.ADMISSION_POLICY, WARN, WEB_ACCOUNT),
     ),
+    "watcher without its policy": (
+        lambda _: {"slots": (redfish_slot(condition("WakeOnConnectionReady")),)},
+        (DoctorCheck.ADMISSION_POLICY, WARN, "homelab-autoscaler-watcher"),
+    ),
     "missing admission policy": (
         lambda state: {"enforced_policies": state.enforced_policies - {JOBS_POLICY}},
         (DoctorCheck.ADMISSION_POLICY, WARN, JOBS_POLICY),
