@@ -19,7 +19,7 @@ from homelab_api.core import ConfigMap, Pod, Secret
 from homelab_api.core.apps import Deployment
 from homelab_api.revision import SCHEMA_REVISION
 from homelab_api.v2alpha1 import Group
-from homelab_autoscaler.install.roles import AUTOSCALER, MANAGER, POOLS_NAMESPACE
+from homelab_autoscaler.install.roles import AUTOSCALER, MANAGER, POOLS_NAMESPACE, WATCHER
 
 pytestmark = [pytest.mark.chart, pytest.mark.timeout(500)]
 
@@ -165,11 +165,46 @@ def test_a_release_powers_machines_rolls_back_and_blocks_unsafe_uninstall(helm, 
             "highAvailability",
             "notifications",
             "webUI",
+            "wakeOnConnection",
             "wakeOnLan",
         )
         values |= {name: {"enabled": True} for name in options}
         assert releases.install(CHART, MANAGER, values, **WAIT)["status"] == "deployed"
         assert world.client.get(Group, "pool", POOLS_NAMESPACE)
+
+
+@pytest.mark.exhaustive
+def test_a_release_enables_upgrades_and_removes_the_watcher(helm, world):
+    def watcher_objects():
+        kinds = (
+            "namespaces,deployments,roles,rolebindings,validatingadmissionpolicies,validatingadmissionpolicybindings"
+        )
+        return [line for line in world.kubectl("get", kinds, "-A").stdout.splitlines() if WATCHER in line]
+
+    def watcher():
+        return world.client.get(Deployment, WATCHER, names.WATCHER_NAMESPACE).spec.template.spec.containers[0]
+
+    disabled = world.values() | {"uninstall": {"force": True}}
+    enabled = disabled | {"wakeOnConnection": {"enabled": True, "nodeSelector": {"runs": "nowhere"}}}
+    with helm.Config(kubeconfig_path=world.kubeconfig, namespace=OPERATOR_NAMESPACE, qps=200) as releases:
+        releases.install(CHART, MANAGER, disabled, create_namespace=True, **WAIT)
+        assert watcher_objects() == []
+        assert "wakeOnConnection.nodeSelector" in releases.upgrade(CHART, MANAGER, enabled, **WAIT)["notes"]
+        assert "--wake-on-connection" in container(world).args
+
+        world.kubectl("create", "configmap", "targets", f"--namespace={names.WATCHER_NAMESPACE}", "--from-literal=a=b")
+        releases.upgrade(CHART, MANAGER, enabled | {"probes": {"allowed": ["192.0.2.51"]}}, **WAIT)
+        assert watcher().args == ["watcher", "--allowed=192.0.2.51"]
+        assert world.client.get(ConfigMap, "targets", names.WATCHER_NAMESPACE).data == {"a": "b"}
+
+        releases.upgrade(CHART, MANAGER, disabled, **WAIT)
+        assert "--wake-on-connection" not in container(world).args
+        world.pool().until("disabling removes the watcher", lambda: not watcher_objects())
+
+        releases.upgrade(CHART, MANAGER, enabled, **WAIT)
+        assert watcher().args == ["watcher"]
+        releases.uninstall(MANAGER, **WAIT)
+        world.pool().until("uninstalling removes the watcher", lambda: not watcher_objects())
 
 
 @pytest.mark.exhaustive

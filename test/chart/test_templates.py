@@ -11,11 +11,11 @@ from doc_snippets import DOCS, code_blocks
 from installed.cluster import OPERATOR_NAMESPACE, ROOT, kubectl
 from installed.helm import CHART
 
-from homelab_api.names import LABEL_MANAGER
+from homelab_api.names import LABEL_MANAGER, WATCHER_NAMESPACE
 from homelab_autoscaler import package_version
 from homelab_autoscaler.install.permissions import HOME_ASSISTANT_ACCOUNT, NO_SECRET, WEB_ACCOUNT, WEB_UI_SERVICE
 from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_objects
-from homelab_autoscaler.install.roles import AUTOSCALER, MANAGER, POOLS_NAMESPACE, InstallNamespaces
+from homelab_autoscaler.install.roles import AUTOSCALER, MANAGER, POOLS_NAMESPACE, WATCHER, InstallNamespaces
 
 pytestmark = pytest.mark.chart
 
@@ -251,8 +251,9 @@ def pod_specs(texts):
     return {body["metadata"]["name"]: body["spec"]["template"]["spec"] for body in workloads}
 
 
-def test_all_pods_are_unprivileged_and_only_the_agent_uses_the_host(render):
+def test_all_pods_but_the_watcher_are_unprivileged_and_only_the_agent_uses_the_host(render):
     pods = pod_specs(render(*(value for value in ALL_OPTION_VALUES if "olderKernels" not in value)))
+    del pods[WATCHER]
     assert {MANAGER, AUTOSCALER, "reclaim-agent"} < pods.keys()
     for name, pod in pods.items():
         for container in pod["containers"] + pod.get("initContainers", []):
@@ -261,6 +262,38 @@ def test_all_pods_are_unprivileged_and_only_the_agent_uses_the_host(render):
             assert (context["allowPrivilegeEscalation"], context["capabilities"]) == (False, {"drop": ["ALL"]}), name
             assert context["seccompProfile"] == {"type": "RuntimeDefault"}, name
         assert bool(re.search(r'"host(Network|PID|IPC|Path|Port)"', json.dumps(pod))) == (name == "reclaim-agent")
+
+
+def test_watcher_has_only_the_host_network_and_two_capabilities(render):
+    pod = pod_specs(render(*ALL_OPTION_VALUES))[WATCHER]
+    (container,) = pod["containers"]
+    assert pod["securityContext"] | container["securityContext"] == {
+        "runAsUser": 0,
+        "runAsGroup": 0,
+        "seccompProfile": {"type": "RuntimeDefault"},
+        "allowPrivilegeEscalation": False,
+        "readOnlyRootFilesystem": True,
+        "capabilities": {"drop": ["ALL"], "add": ["NET_ADMIN", "NET_RAW"]},
+    }
+    assert re.findall(r'"(host[A-Z]\w*|volumes|ports)"', json.dumps(pod)) == ["hostNetwork"]
+
+
+def test_watcher_is_installed_only_if_enabled(render):
+    manifests = objects(*render(*(value for value in ALL_OPTION_VALUES if "wakeOnConnection" not in value)))
+    assert [key for key in manifests if WATCHER in str(key)] == []
+    assert "--wake-on-connection" not in str(manifests)
+
+
+def test_watcher_follows_the_values_but_stays_off_machines_that_sleep(render):
+    default = pod_specs(render())[MANAGER]
+    values = ("enabled=true", "nodeSelector.lan=wired", "tolerations[0].operator=Exists")
+    others = ("affinity=null", "imagePullSecrets[0].name=login", "image.tag=other", "probes.allowed={10.0.0.5,nas.lan}")
+    pods = pod_specs(render(*(f"wakeOnConnection.{value}" for value in values), *others))
+    pod, (container,) = pods[WATCHER], pods[WATCHER]["containers"]
+    assert pod["affinity"] == {"nodeAffinity": default["affinity"]["nodeAffinity"]}
+    assert (pod["nodeSelector"], pod["imagePullSecrets"]) == ({"lan": "wired"}, [{"name": "login"}])
+    assert container["image"] == pods[MANAGER]["containers"][0]["image"]
+    assert container["args"] == ["watcher", "--allowed=10.0.0.5", "--allowed=nas.lan"]
 
 
 def test_no_namespace_allows_privileged_pods_by_default(render):
@@ -320,6 +353,8 @@ def test_autoscaler_version_defaults_to_cluster_version(version, tag):
         ("pools.namespace=kube-system", "pools.namespace cannot be .* the cluster's Secrets"),
         ("allNamespaces.enabled=true,allNamespaces.namespaces={kube-system}", "allNamespaces.namespaces cannot be"),
         ("agent.enabled=true,pools.namespace=homelab-autoscaler-agent", "pools.namespace cannot be .* the agent"),
+        (f"wakeOnConnection.enabled=true,pools.namespace={WATCHER_NAMESPACE}", "cannot be .* the watcher"),
+        ("wakeOnConnection.affinity.nodeAffinity.a=b", "'affinity' not allowed"),
         ("clusterAutoscaler.enabled=true,nameOverride=cluster-autoscaler", "nameOverride cannot be"),
         (f"clusterAutoscaler.enabled=true,fullnameOverride={AUTOSCALER}", "fullnameOverride cannot be"),
         ("ups.servers[0].address=http://ups.lan", "ups/servers/0/address"),

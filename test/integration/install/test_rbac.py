@@ -8,7 +8,7 @@ import yaml
 from harness.pool import PoolClient
 from harness.schedule_provider import PLURAL, REFERENCE, ThirdPartyProvider
 from harness.shipped_schedules import PROVIDER, create_provider
-from installed.cluster import MANAGER_USER, OPERATOR_NAMESPACE, RESTRICTED_SECURITY_CONTEXT, ROOT
+from installed.cluster import MANAGER_USER, OPERATOR_NAMESPACE, RESTRICTED_SECURITY_CONTEXT, ROOT, component_objects
 from virtual.pending_pods import create_pending_pod
 
 from homelab_api import names
@@ -19,9 +19,10 @@ from homelab_api.fivespot.v1beta1 import MachinePhase, ScheduledMachine
 from homelab_api.spotschedules.v1alpha1 import PrometheusSpotSchedule, TimeBasedSpotSchedule
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim, ReclaimPhase
 from homelab_autoscaler.claim.names import next_claim_name
+from homelab_autoscaler.connections.messages import REPORTS
 from homelab_autoscaler.demand.cluster import WORKLOAD_KINDS
 from homelab_autoscaler.formats.version import is_current
-from homelab_autoscaler.install.permissions import MANAGER_PERMISSIONS, PermissionScope
+from homelab_autoscaler.install.permissions import CONNECTION_PERMISSIONS, MANAGER_PERMISSIONS, PermissionScope
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE, InstallNamespaces, all_namespaces_roles, pool_roles
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.reclaim.agent_config import config_map_name
@@ -40,6 +41,7 @@ NAMESPACES = {
     PermissionScope.NODE_LEASES: names.NODE_LEASE_NAMESPACE,
     PermissionScope.NODE_EVENTS: "default",
     PermissionScope.AGENTS: names.AGENT_NAMESPACE,
+    PermissionScope.WATCHER: names.WATCHER_NAMESPACE,
 }
 
 
@@ -51,10 +53,10 @@ def is_missing(client, kind, name, namespace=POOLS_NAMESPACE):
     return False
 
 
-def unused_permissions(decisions):
+def unused_permissions(decisions, permissions=MANAGER_PERMISSIONS):
     """Return the granted permissions that no request used, as `scope: verb resource name`."""
     found = []
-    for permission in MANAGER_PERMISSIONS:
+    for permission in permissions:
         for verb in permission.verbs:
             for name in permission.names or ("",):
                 used = any(
@@ -301,6 +303,23 @@ def test_manager_needs_exactly_the_permissions_in_its_roles(inspected):
 
     assert sorted({str(decision) for decision in inspected.decisions if not decision.allowed}) == []
     assert unused_permissions(inspected.decisions) == []
+
+
+@pytest.mark.exhaustive
+def test_manager_needs_exactly_its_permissions_in_the_namespace_of_the_watcher(inspected):
+    inspected.kubectl("apply", "-f", "-", stdin=yaml.safe_dump_all(component_objects("wake-on-connection")))
+    # Reject the streaming list, as older servers do, so that `list` is used too.
+    inspected.add_fault(Fault(kind="error", code=422, verb="watch", resource="/configmaps", user=MANAGER_USER, count=1))
+    pool, reports = inspected.pool(), (ConfigMap, REPORTS, names.WATCHER_NAMESPACE)
+    pool.create_group()
+    probe = {"tcpSocket": {"host": "127.0.10.1", "port": free_port()}}
+    pool.create_slot("nas", None, probe=probe, wakeOnConnection={"ports": [445]})
+    with inspected.manager("--wake-on-connection", "--allowed-probe=127.0.10.1"):
+        pool.until("the ConfigMap exists", lambda: not is_missing(inspected.client, *reports))
+
+    assert sorted({str(decision) for decision in inspected.decisions if not decision.allowed}) == []
+    # The operator removes a stopped watcher's report only after three minutes.
+    assert unused_permissions(inspected.decisions, CONNECTION_PERMISSIONS) == [f"watcher: patch configmaps {REPORTS}"]
 
 
 @pytest.mark.exhaustive
