@@ -122,8 +122,10 @@ class Watcher:
             self._links.pop(key).close()
         if isinstance(attachment, Problem):
             return attachment
+        # Links that tick together cost only one step of the loop.
+        first_tick = max(now, min((other.proxy.due_at for other in self._links.values()), default=now))
         try:
-            self._links[key] = Link(target, attachment, self._selector, now)
+            self._links[key] = Link(target, attachment, self._selector, first_tick)
         except OSError as error:
             if self._logged.get(key) is not Problem.SOCKET_FAILED:
                 log.exception("cannot open a packet socket. The watcher needs the capability NET_RAW", error=str(error))
