@@ -74,6 +74,13 @@ def nas(machines):
     return machines[0]
 
 
+def change_pod_route(cluster, verb, address):
+    """Do what a network plugin does when a node leaves or joins. The watcher never answers for a route's gateway."""
+    (server,) = (node["metadata"]["name"] for node in cluster.items("/api/v1/nodes"))
+    subnet = f"10.244.{address.rpartition('.')[2]}.0/24"  # From hack/kind/offline/node/pod-network.
+    subprocess.run(["podman", "exec", server, "ip", "route", verb, subnet, "via", address], check=True)
+
+
 @pytest.fixture
 def address(empty_pool, installation, cluster, nas):
     """The address of the guest, which has no kubelet and no Node until the test ends."""
@@ -83,8 +90,10 @@ def address(empty_pool, installation, cluster, nas):
     assert f"address of the node {nas.name}" in installation.command("init", address, code=2)
     nas.run(f"systemctl --quiet disable --now kubelet; rm -rf {REPOSITORY} /srv/* /etc/homelab-autoscaler; sync")
     cluster.kubectl("delete", "node", nas.name)
+    change_pod_route(cluster, "delete", address)
     cluster.kubectl("create", "namespace", NAMESPACE)
     yield address
+    change_pod_route(cluster, "add", address)
     cluster.delete(f"/api/v1/namespaces/{NAMESPACE}")
     cluster.until("the backup is gone", lambda: not cluster.get(f"/api/v1/namespaces/{NAMESPACE}"))
     empty_pool.remove()
