@@ -1,4 +1,4 @@
-"""The watcher stops, is killed, is cut off or flooded, or has a rival."""
+"""The watcher stops, is killed, is cut off or flooded, or is not the only one."""
 
 import random
 import signal
@@ -74,6 +74,13 @@ def test_waiting_client_is_connected_while_the_api_server_is_unreachable(site):
 
 @pytest.mark.exhaustive
 @pytest.mark.timeout(400)
+def test_watcher_that_cannot_report_for_three_minutes_gives_the_address_back(site):
+    site.relays[0].close()
+    site.send_syn(site.client.address, 445)
+    site.tap.until(Arp, timeout=300, source=site.placeholder, sender_mac=site.machine.mac)
+
+
+@pytest.mark.exhaustive
 def test_waiting_client_is_connected_while_the_api_server_hangs(site):
     client = waiting_client(site)
     site.node.drop("iifname lo")

@@ -15,7 +15,7 @@ from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.connection_record import ConnectionRecord, IgnoreCause
 from homelab_autoscaler.util.own_traffic import is_placeholder
 
-pytestmark = [pytest.mark.frames, pytest.mark.exhaustive, pytest.mark.timeout(500)]
+pytestmark = [pytest.mark.frames, pytest.mark.exhaustive, pytest.mark.timeout(900)]
 
 
 @pytest.fixture(scope="module")

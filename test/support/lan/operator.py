@@ -38,6 +38,7 @@ class Home:
             "--metrics-address=",
             "--grpc-address=",
         ]
+        flags.append("--power-off-wait=30s")  # After a shutdown script, a startup waits for so long.
         with node.path("/run/operator.log").open("ab") as log:
             node.start(shlex.join(["exec", sys.executable, "-m", "homelab_autoscaler.cli", "manager", *flags]), log)
         self.watcher = Watcher(node, plane.kubeconfig, allowed)
@@ -79,7 +80,7 @@ class Home:
         """Wait until the machine is off and the watcher answers for it."""
         return self.messages.until(self.watcher, target_key(NAMESPACE, name), lambda it: it.has_taken_address, timeout)
 
-    def until(self, check, what, timeout=180):
+    def until(self, check, what, timeout=300):
         return eventually(check, what, timeout, poll_interval=0.25)
 
 
