@@ -141,6 +141,7 @@ ENERGY_RECORD = {
     "counters": {"since": TIMESTAMP, "estimatedJoules": 1, "costMicros": 320, **ENERGY_COUNTERS},
 }
 
+CONNECTIONS = {"ports": [445], "ignoreClients": ["192.0.2.8/29"]}
 PROBE = {
     "tcpSocket": {"host": "nas.lan", "port": 22},
     "timeoutSeconds": 3,
@@ -402,7 +403,7 @@ FULL_OBJECTS = [
         ),
     ),
     ScheduledMachine(metadata=METADATA, spec=ScheduledMachineSpec(schedule=REFERENCE, slot_ref=SlotRef(name="w1"))),
-    Node(metadata=METADATA, spec=SlotSpec(probe=PROBE, startup_pod_spec=POD)),
+    Node(metadata=METADATA, spec=SlotSpec(probe=PROBE, wake_on_connection=CONNECTIONS, startup_pod_spec=POD)),
 ]
 IDS = [f"{type(entry).__name__}{number}" for number, entry in enumerate(FULL_OBJECTS)]
 LAST_EXAMPLE_FIELDS = {
@@ -440,8 +441,8 @@ def test_example_sets_every_schema_field(full):
         for path in field_paths(schema["properties"][part], f".{part}"):
             if path.startswith((".spec.power", ".spec.activityCheck")):
                 continue  # Drivers exclude each other and pod specs. See test_valid_slots_build_valid_jobs.py.
-            if path.startswith(".spec.probe"):
-                continue  # A probe excludes a node name, so the last example has it.
+            if path.startswith((".spec.probe", ".spec.wakeOnConnection")):
+                continue  # These exclude a node name, so the last example has them.
             if path in {f".{field.section}.{field.name}" for field in RETIRED_FIELDS}:
                 continue  # The models do not have them.
             assert path in LAST_EXAMPLE_FIELDS or has_value(body, path.strip(".").split(".")), path
