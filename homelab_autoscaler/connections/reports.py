@@ -40,6 +40,11 @@ class WatcherReports:
         """When the next watcher counts as stopped, or None if there is no watcher."""
         return min((entry.expires_at for entry in self._by_node.values()), default=None)
 
+    @property
+    def is_empty(self) -> bool:
+        """Whether no watcher has a valid report."""
+        return not any(entry.report for entry in self._by_node.values())
+
     def find(self, key: str, target: Target) -> tuple[str, MachineReport] | None:
         """Return a watcher's node and its report about the target. Prefer the watcher that has seen connections."""
         reports = (

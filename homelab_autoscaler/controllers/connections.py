@@ -97,7 +97,7 @@ class ConnectionReconciler:
             record = next_record(record, target, report, snapshot.boot, boot_window=window, now=snapshot.now)
         if report is not None:
             self._update_slot(slot, record, conditions.reported(target, report, node))
-        elif expires_at is None:
+        elif self._reports.is_empty:
             self._update_slot(slot, record, conditions.WATCHER_NOT_RUNNING)
         else:  # A watcher is about to see the target, or is being replaced.
             self._store_record(slot, record)

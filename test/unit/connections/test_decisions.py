@@ -217,6 +217,14 @@ def test_watcher_counts_as_stopped_when_its_report_does_not_change():
     assert reports.update({"a": watcher_report(), "b": watcher_report("2")}, HEARTBEAT_TIMEOUT) == ["a"]
 
 
+def test_invalid_report_is_no_sign_of_a_watcher():
+    reports = WatcherReports()
+    reports.update({"a": "{"}, 0)
+    assert reports.is_empty
+    reports.update({"a": WatcherReport().serialize()}, 1)
+    assert not reports.is_empty
+
+
 def test_watcher_that_holds_the_address_is_preferred():
     reports = WatcherReports()
     data = {
