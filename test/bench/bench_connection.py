@@ -7,6 +7,7 @@ so this needs root. Run: make bench BENCH=connection
 import errno
 import math
 import os
+import re
 import select
 import socket
 import time
@@ -31,7 +32,7 @@ BOOTS = [5] if BRIEF else range(100, 0, -5)
 """Seconds from the unsuspended Job until the port opens. Each is measured with and without sending the SYN on."""
 SERVICE_DELAY = 2
 """For so many seconds before its port opens, the machine is on the network, and resets connections."""
-OFF_SECONDS, TRANSFER_SECONDS = (0, 1) if BRIEF else (600, 60)
+OFF_SECONDS, TRANSFER_SECONDS = (0, 1) if BRIEF else (600, 30)
 INTERVAL = 2.3
 """Seconds between two wakes."""
 
@@ -81,9 +82,9 @@ class Benchmark:
     def _wake(self, name: str) -> tuple[socket.socket, float]:
         """Return a waiting client, and the seconds from its first SYN until the startup Job is unsuspended."""
 
-        def is_started(event: JsonObject) -> bool:
+        def is_started(event: JsonObject) -> object:
             job = event["object"]
-            return job["metadata"]["name"].startswith(f"{name}-startup") and not job["spec"]["suspend"]
+            return re.fullmatch(f"{name}-.*startup.*", job["metadata"]["name"]) and not job["spec"]["suspend"]
 
         version = self._home.api.list(JOBS, limit=1)["metadata"]["resourceVersion"]
         began_at = time.monotonic()
