@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import JsonObject
 
-BOOTS = [5] if BRIEF else range(100, 0, -5)
+BOOTS = [15] if BRIEF else range(100, 0, -5)
 """Seconds from the unsuspended Job until the port opens. Each is measured with and without sending the SYN on."""
 SERVICE_DELAY = 2
 """For so many seconds before its port opens, the machine is on the network, and resets connections."""
