@@ -21,7 +21,9 @@ pytestmark = pytest.mark.frames
 set_up = pytest.mark.site
 
 
-@pytest.mark.parametrize("service", [SAMBA, NGINX, OPENSSH], ids=["smbclient", "curl", "ssh"])
+@pytest.mark.parametrize(
+    "service", [SAMBA, NGINX, pytest.param(OPENSSH, marks=pytest.mark.exhaustive)], ids=["smbclient", "curl", "ssh"]
+)
 def test_first_try_of_a_client_succeeds_after_a_silent_resume_that_nobody_reports(site, service):
     service.start(site.machine)
     process = service.call(site.client, site.machine)

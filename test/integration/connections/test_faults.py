@@ -89,6 +89,7 @@ def test_waiting_client_is_connected_while_the_api_server_hangs(site):
     assert_connects(client)
 
 
+@pytest.mark.exhaustive
 def test_clients_are_connected_after_the_interface_was_down(site):
     site.node.run("ip link set lan down; ip link set lan up")
     site.until_asked(len(site.tap.find(Arp, source=site.node.mac, target_ip=site.address)) + 1)
@@ -175,6 +176,7 @@ def holders(site):
     return taken if all(reports) and len(taken) == 1 else None
 
 
+@pytest.mark.exhaustive
 @pytest.mark.site(own_watchers=2, is_taken=False)
 def test_only_one_of_two_watchers_answers_also_during_the_boot(site):
     (holder,) = eventually(lambda: holders(site), "exactly one watcher has the address")
