@@ -428,6 +428,18 @@ def test_mount_must_not_keep_waking_the_machine(home, kind, wakes):
     assert home.broken == broken_if(kind is Kind.ENDLESS and wakes > 2, Rule.WOKEN_AGAIN)
 
 
+@pytest.mark.parametrize("boots", [1, 3])
+def test_startup_for_a_mount_counts_once_in_each_boot_that_the_machine_began_itself(home, boots):
+    nas = sleeping_nas(home)
+    nas.display = Display(connection=connect(home, nas, Kind.ENDLESS).key)
+    for _ in range(boots):
+        nas.machine.go(Power.OFF, Power.BOOTING)
+        for _ in range(3):
+            home.judges[nas].on_startup_during_boot()
+        home.run(20)
+    assert home.broken == broken_if(boots == 3, Rule.WOKEN_AGAIN)
+
+
 def test_connection_does_not_explain_a_second_power_on(home):
     nas = sleeping_nas(home)
     client = connect(home, nas, Kind.PERSON)

@@ -79,9 +79,9 @@ class ConnectedHousehold(StandaloneHousehold):
                 self._end_visit(computer, f"given up ({self._why_unserved(computer, visit)})")
 
     def _why_unserved(self, computer: Computer, visit: Visit) -> str:
-        if computer.machine.is_on and computer.plugged_in:
+        if computer.machine.is_on and not computer.is_up:
             return "it has power, but does not work"
-        return visit.obstacles[-1] if visit.obstacles else "it has only just gone off"
+        return visit.obstacles[-1] if visit.obstacles else "it has only just gone off or come up"
 
     def _end_visit(self, computer: Computer, outcome: str) -> None:
         self.note(f"{computer.name}: the use is {outcome}")

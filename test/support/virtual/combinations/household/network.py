@@ -156,6 +156,8 @@ class Network(threading.local):
             result = "unchanged" if computer.plugged_in else "ignored"
             self._unused_packet = PowerCommand(self._cluster.time.now(), computer.name, "on", self._job, result)
             self._sent = True
+            if computer.is_booting:
+                self._household.judges[computer.name].on_startup_during_boot()
 
     def _send_ipmi(self, _command: int, data: list[int]) -> dict[str, Any]:
         """Act as a BMC that has its own network cable."""

@@ -4,6 +4,7 @@ The only inputs are the simulated world: the machines, the person's actions, the
 scheduler reads, and what `status` and `explain` show. This package must not import the operator, or copy its records.
 """
 
+import math
 from typing import TYPE_CHECKING
 
 from virtual.combinations.household.judges.availability import AvailabilityJudge
@@ -30,6 +31,7 @@ class Judges:
         self.waste = WasteJudge(demand, self._report)
         self.connections = ConnectionJudge(demand, self._report)
         self._computer = demand.computer
+        self._startup_at = -math.inf
 
     def sample(self) -> None:
         """Check the rules about states that last too long. Call it every few seconds."""
@@ -47,8 +49,17 @@ class Judges:
     def on_power_on_command(self, job_began_at: float) -> None:
         """Check a power-on command that reaches a machine that is off."""
         self.availability.on_power_on_command(job_began_at)
-        self.waste.on_power_on_command()
-        self.connections.on_power_on_command()
+        self._on_startup()
+
+    def on_startup_during_boot(self) -> None:
+        """Check a startup that reaches a machine that is booting by itself. The operator cannot tell the difference."""
+        if not self._computer.started_by_driver and self._startup_at < self._computer.powered_since:
+            self._on_startup()
+
+    def _on_startup(self) -> None:
+        self._startup_at = self._computer.world.now
+        self.waste.on_startup()
+        self.connections.on_startup()
 
     def on_power_off_command(self) -> None:
         """Check a power-off command when it arrives, whether or not the machine obeys it."""

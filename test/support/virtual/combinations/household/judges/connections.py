@@ -64,7 +64,7 @@ class ConnectionJudge:
     def on_action(self) -> None:
         self._wakes.clear()
 
-    def on_power_on_command(self) -> None:
+    def on_startup(self) -> None:
         """Check the client that is shown as the reason."""
         client = self._demand.waking_client()
         if client is None or client.kind in {Kind.PERSON, Kind.TIMER}:

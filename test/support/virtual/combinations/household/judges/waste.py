@@ -87,7 +87,7 @@ class WasteJudge:
     def on_action(self) -> None:
         self._cycle_times.clear()
 
-    def on_power_on_command(self) -> None:
+    def on_startup(self) -> None:
         """Leave a cycle that a client causes to `ConnectionJudge`, which has a limit for each client."""
         if self._demand.waking_client():
             del self._cycle_times[-1:]
