@@ -403,7 +403,7 @@ class ObjectWatch:
                 self.list_and_watch()
                 backoff = _MIN_BACKOFF
             except RequestError as error:
-                is_first_failure = backoff == _MIN_BACKOFF
+                is_first_failure = backoff == _MIN_BACKOFF and not stop.is_set()
                 level = logging.WARNING if is_first_failure else logging.DEBUG
                 _LOG.log(level, "cannot read %s/%s: %s", self._collection_path, self._name, error)
                 backoff = min(backoff * 2, _MAX_BACKOFF)

@@ -34,8 +34,8 @@ _MESSAGES: Final = {
         f"in your DHCP server, and disable proxy ARP and other sleep proxies. {_CHECKED_AGAIN}"
     ),
     Problem.SLEEPING_CARD: (
-        "the machine's network card answered ARP requests while the machine was off, so connections did not reach the "
-        "watcher. Disable ARP offload. On Windows, run `Disable-NetAdapterPowerManagement -Name * -ArpOffload "
+        "the machine's network card stayed active while the machine was off, so connections did not reach the watcher. "
+        "Disable ARP offload, and any management engine that shares the card. On Windows, run `Disable-NetAdapterPowerManagement -Name * -ArpOffload "
         f"-NSOffload`. {_CHECKED_AGAIN}"
     ),
 }

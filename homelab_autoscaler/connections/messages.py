@@ -52,7 +52,7 @@ class Target(Message):
     """
 
     address: IPv4Address
-    ports: tuple[Port, ...]
+    ports: Annotated[tuple[Port, ...], Field(min_length=1)]
     ignore_clients: tuple[IPv4Network, ...] = ()
     mac: Mac | None = None
     wake_mac: Mac | None = None

@@ -1,6 +1,7 @@
 """Builds the classic BPF program that keeps all other traffic in the kernel.
 
 See https://docs.kernel.org/networking/filter.html. A load beyond the end of a frame drops that frame.
+The program must stay short, because older kernels allow a socket only 20 KiB for its old and its new filter.
 """
 
 import array
@@ -49,35 +50,36 @@ _TCP_FLAGS: Final = 13
 
 
 class _Match(NamedTuple):
-    """Requires a value in the `size` bytes at an offset from the frame's start, or from the IP header's end."""
+    """Requires one of the values in `size` bytes, at an offset from the frame's start or the IP header's end."""
 
     offset: int
     size: int
-    value: int
+    values: Sequence[int]
     mask: int = 0
     after_ip_header: bool = False
 
 
-def build_filter(address: IPv4Address, placeholder: str, ports: Iterable[int], sources: Iterable[str]) -> bytes:
+def build_filter(address: IPv4Address, placeholder: str, ports: Sequence[int], sources: Iterable[str]) -> bytes:
     """Return a program that accepts ARP about the address, SYNs and magic packets for it, and frames of `sources`."""
-    is_arp = _Match(_ETHER_TYPE, 2, socket.ETHERTYPE_ARP)
+    is_arp = _Match(_ETHER_TYPE, 2, [socket.ETHERTYPE_ARP])
     is_for_us = [
         *_has_mac(_DESTINATION_MAC, placeholder),
-        _Match(_ETHER_TYPE, 2, socket.ETHERTYPE_IP),
-        _Match(_IP_FRAGMENT, 2, 0, FRAGMENT_MASK),
+        _Match(_ETHER_TYPE, 2, [socket.ETHERTYPE_IP]),
+        _Match(_IP_FRAGMENT, 2, [0], FRAGMENT_MASK),
     ]
     is_syn = [
-        _Match(_IP_PROTOCOL, 1, socket.IPPROTO_TCP),
-        _Match(_TCP_FLAGS, 1, SYN, SYN_MASK, after_ip_header=True),
+        _Match(_IP_PROTOCOL, 1, [socket.IPPROTO_TCP]),
+        _Match(_TCP_FLAGS, 1, [SYN], SYN_MASK, after_ip_header=True),
+        _Match(_TCP_PORT, 2, ports, after_ip_header=True),
     ]
     is_magic = [
-        _Match(_IP_PROTOCOL, 1, socket.IPPROTO_UDP),
-        _Match(UDP_HEADER_SIZE, 4, int.from_bytes(MAGIC_SYNC[:4]), after_ip_header=True),
+        _Match(_IP_PROTOCOL, 1, [socket.IPPROTO_UDP]),
+        _Match(UDP_HEADER_SIZE, 4, [int.from_bytes(MAGIC_SYNC[:4])], after_ip_header=True),
     ]
     alternatives = [
         *(_has_mac(_SOURCE_MAC, source) for source in sources),
-        *([is_arp, _Match(offset, 4, int(address))] for offset in (_ARP_SENDER_IP, _ARP_TARGET_IP)),
-        *([*is_for_us, *is_syn, _Match(_TCP_PORT, 2, port, after_ip_header=True)] for port in ports),
+        *([is_arp, _Match(offset, 4, [int(address)])] for offset in (_ARP_SENDER_IP, _ARP_TARGET_IP)),
+        [*is_for_us, *is_syn],
         [*is_for_us, *is_magic],
     ]
     return b"".join(map(_accept_if, alternatives)) + _INSTRUCTION.pack(_RETURN, 0, 0, 0)
@@ -92,15 +94,22 @@ def attach_filter(receiver: socket.socket, program: bytes) -> None:
 
 def _has_mac(offset: int, mac: str) -> list[_Match]:
     raw = mac_bytes(mac)
-    return [_Match(offset, 4, int.from_bytes(raw[:4])), _Match(offset + 4, 2, int.from_bytes(raw[4:]))]
+    return [_Match(offset, 4, [int.from_bytes(raw[:4])]), _Match(offset + 4, 2, [int.from_bytes(raw[4:])])]
 
 
 def _accept_if(matches: Sequence[_Match]) -> bytes:
     """Return instructions that accept the frame if everything matches, and otherwise continue after their end."""
     code = _INSTRUCTION.pack(_RETURN, 0, 0, MAX_FRAME_SIZE)
     for match in reversed(matches):
-        code = _load(match) + _INSTRUCTION.pack(_JUMP_IF_EQUAL, 0, len(code) // _INSTRUCTION.size, match.value) + code
+        code = _load(match) + _compare(match.values, len(code) // _INSTRUCTION.size) + code
     return code
+
+
+def _compare(values: Sequence[int], skipped: int) -> bytes:
+    """Return instructions that skip so many of the following ones, unless the loaded value is one of `values`."""
+    *others, last = values
+    jumps = (_INSTRUCTION.pack(_JUMP_IF_EQUAL, len(others) - index, 0, value) for index, value in enumerate(others))
+    return b"".join(jumps) + _INSTRUCTION.pack(_JUMP_IF_EQUAL, 0, skipped, last)
 
 
 def _load(match: _Match) -> bytes:

@@ -24,7 +24,7 @@ QUIET_AFTER_SHUTDOWN: Final = 10.0
 QUIET_OTHERWISE: Final = 60.0
 """The seconds for which it must also have sent no frame. A machine that the operator did not power off may reboot."""
 CONFLICT_AFTER: Final = 180.0
-"""The probe notices a boot within a minute. If ARP is answered for this much longer, the machine is not running."""
+"""The probe notices a boot within a minute. If the address stays in use this long, something else uses it."""
 SYN_LIFETIME: Final = 130.0
 """No common client waits longer for a connection."""
 MAX_WAITING_SYNS: Final = 256
@@ -55,7 +55,7 @@ class CheckPort:
 
 
 type Action = Arp | Syn | MagicPacket | SetNeighbour | CheckPort
-"""A frame is to be sent."""
+"""An action that is a frame means: send it."""
 
 
 class State(Enum):
@@ -88,8 +88,8 @@ class AddressProxy:
         self.state, self.due_at = State.LISTENING, now
         self._learned_mac: str | None = None
         self._quiet_since, self._missed_requests = now, 0
-        self._answered_since: float | None = None
-        self._may_be_cached = True  # An earlier watcher may have been killed while it held the address.
+        self._active_since: float | None = None
+        self._must_announce_machine = True  # An earlier watcher may have been killed while it held the address.
         self._announced_mac, self._announcements_left = "", 0
         self._series: SeriesTable | None = None
         self._waiting: dict[tuple[IPv4Address, int, int], tuple[Syn, float]] = {}
@@ -122,8 +122,8 @@ class AddressProxy:
         old, self.target = self.target, target
         if (old.is_down, old.boot_id) == (target.is_down, target.boot_id):
             return []
-        self._series, self._answered_since = None, None
-        self._hear(now)
+        self._series, self._active_since = None, None
+        self._restart_quiet_period(now)
         return self.release()
 
     def release(self) -> list[Action]:
@@ -139,7 +139,7 @@ class AddressProxy:
         self._waiting = {key: entry for key, entry in self._waiting.items() if now - entry[1] < SYN_LIFETIME}
         self.due_at = now + (_INTERVAL_WHILE_CLIENTS_WAIT if self._waiting else _INTERVAL)
         actions = self._take(now) if self._may_take(now) else self._next_announcement()
-        if self.target.is_down or self._may_be_cached or self._learned_mac is None:
+        if self.target.is_down or self._must_announce_machine or self._learned_mac is None:
             self._missed_requests += 1
             actions.append(self._request(self._node.mac, self._node.ip))
         return actions + self._port_checks()
@@ -148,7 +148,7 @@ class AddressProxy:
         """React to a frame that the node has received or sent."""
         address = self.target.address
         if isinstance(frame, Arp) and frame.sender_ip == address:
-            return self._on_claim(frame, now)
+            return self._on_address_in_use(frame, now)
         if frame.source in self.machine_macs:
             return self._on_frame_of_machine(self.machine_macs[0], now)
         if isinstance(frame, Arp) and frame.target_ip == address and frame.is_question:
@@ -173,37 +173,39 @@ class AddressProxy:
         return self.target.is_down and self.state is not State.HOLDING and is_gone
 
     def _take(self, now: float) -> list[Action]:
-        self.state, self._may_be_cached = State.HOLDING, True
+        self.state, self._must_announce_machine = State.HOLDING, True
         self._series = self._series or SeriesTable(now)
-        self._answered_since = self._problem = self._other_mac = None
+        self._active_since = self._problem = self._other_mac = None
         return self._announce(self.placeholder)
 
-    def _hear(self, now: float) -> None:
-        """Restart the quiet period at the next tick, because frames are not awaited until then."""
+    def _restart_quiet_period(self, now: float) -> None:
+        """Count from the next tick, because frames are not awaited until then."""
         self._quiet_since, self._missed_requests = max(now, self.due_at), 0
 
     def _on_frame_of_machine(self, mac: str, now: float) -> list[Action]:
-        self._hear(now)
+        self._restart_quiet_period(now)
+        if self.target.is_down:
+            self._look_for_conflict(mac, now)
         if self.state is not State.HOLDING:
             return []
         self.state = State.BOOTING
         return self._announce(mac)
 
-    def _on_claim(self, claim: Arp, now: float) -> list[Action]:
+    def _on_address_in_use(self, frame: Arp, now: float) -> list[Action]:
         """React to an ARP frame whose sender uses the machine's address."""
-        mac = claim.sender_mac
+        mac = frame.sender_mac
         if is_placeholder(mac):
             return self._on_other_watcher(mac, now)
-        if is_placeholder(claim.source):  # Another watcher answers for the machine, which may still be booting.
+        if is_placeholder(frame.source):  # Another watcher answers for the machine, which may still be booting.
             return self._on_frame_of_machine(mac, now)
-        self._hear(now)
+        self._restart_quiet_period(now)
         self.state = State.LISTENING
         if self.target.is_down:
             self._look_for_conflict(mac, now)
         else:
             self._learned_mac = mac  # It has answered the operator's probe.
-        was_cached, self._may_be_cached = self._may_be_cached, False
-        return self._announce(mac) + self._port_checks() if was_cached else []
+        is_first_answer, self._must_announce_machine = self._must_announce_machine, False
+        return self._announce(mac) + self._port_checks() if is_first_answer else []
 
     def _on_other_watcher(self, mac: str, now: float) -> list[Action]:
         """If two watchers have taken the address at the same time, the one with the lower placeholder keeps it."""
@@ -212,14 +214,14 @@ class AddressProxy:
         if self.state is State.HOLDING and self.placeholder < mac:
             self._announcements_left = _ANNOUNCEMENTS
             return []
-        self._hear(now)
+        self._restart_quiet_period(now)
         self.state, self._series, self._announcements_left = State.LISTENING, None, 0
-        self._may_be_cached = True
+        self._must_announce_machine = True
         return []
 
     def _look_for_conflict(self, mac: str, now: float) -> None:
-        self._answered_since = now if self._answered_since is None else self._answered_since
-        if now - self._answered_since < CONFLICT_AFTER:
+        self._active_since = now if self._active_since is None else self._active_since
+        if now - self._active_since < CONFLICT_AFTER:
             return
         if self.machine_macs and mac not in self.machine_macs:
             self._problem, self._other_mac = Problem.OTHER_DEVICE, mac
@@ -246,8 +248,8 @@ class AddressProxy:
         self._waiting[key] = (syn, now)
 
     def _port_checks(self) -> list[Action]:
-        """A SYN for a closed port would get a reset, which ends the client's wait."""
-        if self._may_be_cached:
+        """Check the ports for which SYNs wait, once the machine answers. A closed port would reset the client."""
+        if self._must_announce_machine:
             return []
         return [CheckPort(port) for port in sorted({syn.port for syn, _ in self._waiting.values()})]
 
@@ -256,7 +258,7 @@ class AddressProxy:
         return [SetNeighbour(mac), *self._next_announcement()]
 
     def _next_announcement(self) -> list[Action]:
-        """An announcement is a request. Some DHCP clients take any reply for their address as a conflict."""
+        """Return the next announcement, as a request. Some DHCP clients take any reply as a conflict."""
         if not self._announcements_left:
             return []
         self._announcements_left -= 1

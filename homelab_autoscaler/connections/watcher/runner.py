@@ -17,6 +17,8 @@ from homelab_autoscaler.connections.watcher.reporter import Reporter
 from homelab_autoscaler.minimal_client import MinimalClient, ObjectWatch
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from homelab_autoscaler.connections.watcher.proxy import State
     from homelab_autoscaler.minimal_client import ServerConfig
     from homelab_autoscaler.slot.allowed_probes import AllowedProbes
@@ -59,9 +61,8 @@ class Watcher:
 
     def run(self) -> None:
         """Run until `stop` is called. Give all addresses back, also after an error."""
-        threading.Thread(target=self._watch.run, args=(self._stop,), name="targets", daemon=True).start()
-        reporter = threading.Thread(target=self._reporter.run, args=(self._stop,), name="reports", daemon=True)
-        reporter.start()
+        self._start_thread("targets", self._watch.run)
+        reporter = self._start_thread("reports", self._reporter.run)
         self._selector.register(self._alarm, selectors.EVENT_READ, self._on_alarm)
         with closing(self._selector), self._alarm, self._alarm_trigger:
             try:
@@ -73,6 +74,19 @@ class Watcher:
                 for key in list(self._links):
                     self._links.pop(key).close()
         reporter.join(_LAST_REPORT_TIMEOUT)
+
+    def _start_thread(self, name: str, work: Callable[[threading.Event], None]) -> threading.Thread:
+        """Run `work` until the stop. If it fails, the process ends too, so that Kubernetes restarts it."""
+
+        def run() -> None:
+            try:
+                work(self._stop)
+            finally:
+                self.stop()
+
+        thread = threading.Thread(target=run, name=name, daemon=True)
+        thread.start()
+        return thread
 
     def _receive_targets(self, config_map: dict[str, Any] | None) -> None:
         data = (config_map or {}).get("data") or {}

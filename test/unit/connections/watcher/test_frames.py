@@ -101,3 +101,9 @@ def test_kernel_passes_exactly_the_frames_that_matter(sources):
             if (frame := parse(damaged)) and matters(frame, sources):
                 assert passes(damaged), damaged.hex()
     assert outcomes >= {(kind, result) for kind in (Arp, Syn, MagicPacket) for result in (True, False)}
+
+
+def test_each_port_adds_one_instruction_to_the_filter():
+    """With a copy of the SYN rule for each port, a kernel whose `optmem_max` is 20 KiB would reject the filter."""
+    short, long = (len(build_filter(ADDRESS, PLACEHOLDER, range(1, 1 + count), MACS[:2])) for count in (1, 16))
+    assert long - short == 15 * 8

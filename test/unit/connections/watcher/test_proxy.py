@@ -124,6 +124,15 @@ def test_address_is_taken_again_if_no_boot_follows_a_frame(held):
     assert [series.client for series in held.report.series] == [TV]
 
 
+@pytest.mark.parametrize(("every", "problem"), [(5, Problem.SLEEPING_CARD), (30, None)])
+def test_card_whose_frames_prevent_the_takeover_is_a_problem(every, problem):
+    segment = Segment()
+    for _ in range(200 // every):
+        segment.send(Frame(MAC, BROADCAST))
+        segment.wait(every)
+    assert (segment.report.problem, segment.report.has_taken_address) == (problem, problem is None)
+
+
 @pytest.mark.parametrize(
     ("mac", "is_shut_down", "problem"),
     [(OTHER_MAC, True, Problem.OTHER_DEVICE), (MAC, True, Problem.SLEEPING_CARD), (MAC, False, None)],
