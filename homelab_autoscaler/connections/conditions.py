@@ -35,8 +35,8 @@ _MESSAGES: Final = {
     ),
     Problem.SLEEPING_CARD: (
         "the machine's network card stayed active while the machine was off, so connections did not reach the watcher. "
-        "Disable ARP offload, and any management engine that shares the card. On Windows, run `Disable-NetAdapterPowerManagement -Name * -ArpOffload "
-        f"-NSOffload`. {_CHECKED_AGAIN}"
+        "Disable ARP offload, and any management engine that shares the card. On Windows, run "
+        f"`Disable-NetAdapterPowerManagement -Name * -ArpOffload -NSOffload`. {_CHECKED_AGAIN}"
     ),
 }
 
