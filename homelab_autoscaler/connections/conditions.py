@@ -19,7 +19,10 @@ _MESSAGES: Final = {
         "the watcher may not answer for {address}. Add this IP address to the Helm value probes.allowed"
     ),
     Problem.NODE: "{address} belongs to node {node}. Correct the address in spec.probe",
-    Problem.GATEWAY: "{address} is a gateway of node {node}. Correct the address in spec.probe",
+    Problem.GATEWAY: (
+        "node {node} has a route through {address}, and the watcher never answers for a gateway. Correct the address "
+        "in spec.probe, or move that route to your router. `ip route show table all` on the node lists it"
+    ),
     Problem.OTHER_NETWORK: (
         "the watcher's node {node} is not in the network segment of {address}. Choose a wired node in that segment "
         + _MOVE_WATCHER
