@@ -212,6 +212,21 @@ def test_nas_stays_on_during_a_firmware_update_of_its_dependent(create_household
     assert nas.is_up
 
 
+def test_nas_is_woken_once_its_dependent_has_outlasted_a_shutdown_and_takes_a_pod(create_household):
+    household = create_household("nas", has_backup_node=True)
+    nas, worker = household.machines
+    act(household, Home.lose_shutdown_results, worker, 0)
+    assert household.act(Home.unclaim, worker)
+    assert household.act(Home.unclaim, nas)
+    while "off" not in worker.drivers:
+        household.run(10)
+    act(household, Home.pull_power_cord, nas, 200)
+    act(household, Home.deploy, worker, 1200)
+    assert not violations(household)
+    assert nas.is_up
+    assert [pod.is_bound for pod in worker.pods.values()] == [True]
+
+
 def test_hypervisor_stays_on_in_a_power_cut_under_a_guest_that_has_no_slot(create_household, monkeypatch):
     create_pools = Home._create_pools
     monkeypatch.setattr(Home, "_create_pools", lambda self, bodies: create_pools(self, bodies[:2]))

@@ -20,6 +20,8 @@ UPS_SECONDS: Final = 15
 """Until the operator has read the UPS."""
 _FAILING_SECONDS: Final = 240
 """A boot may fail once a fault has kept the machine from working for this long."""
+_UNPROVEN_SECONDS: Final = 600
+"""How long a running machine may still act on a power-off that had no result."""
 _BACKOFF_SECONDS: Final = BOOT_WINDOW + 1800
 """The last attempt, and the longest pause after failed boots."""
 _FIRST_RESPONSE_SECONDS: Final = 30
@@ -204,6 +206,20 @@ class Demand:
     def has_fault(self) -> bool:
         """Return whether a startup may fail now."""
         return self.computer.has_fault or (self.host is not None and self.host.computer.has_fault)
+
+    def may_be_going_off(self) -> bool:
+        computer = self.computer
+        if "off" in computer.drivers:
+            return True
+        if computer.unproven_at is None:
+            return False
+        ready_since = max(computer.unproven_at, computer.heartbeat.since, self._world.operator_since)
+        return self._world.now < ready_since + _UNPROVEN_SECONDS
+
+    def may_not_be_chosen_yet(self) -> bool:
+        """Return whether only pods want the machine, which is running but may be going off. They may choose another."""
+        pods = {pod.workload for pod in self.computer.pods.values()}
+        return self.computer.machine.is_on and self.may_be_going_off() and self.requests() <= pods
 
     def may_back_off(self) -> bool:
         """Return whether a boot may have failed so recently that the next attempt can still be delayed."""

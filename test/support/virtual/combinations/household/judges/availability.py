@@ -13,8 +13,6 @@ if TYPE_CHECKING:
 
 _WAKE_SECONDS: Final = 120
 _ACCEPT_SECONDS: Final = 120
-_UNPROVEN_SECONDS: Final = 600
-"""How long a running machine may still act on a power-off that had no result."""
 _IGNORED_SECONDS: Final = 1200
 """No device in the household can stop a machine later than this after its shutdown Job has started."""
 _STALE_REQUEST_SECONDS: Final = 30
@@ -56,6 +54,8 @@ class AvailabilityJudge:
         demand = self._demand
         if self._computer.machine.is_on or not self._is_wanted() or demand.has_fault() or demand.may_back_off():
             return False
+        if demand.requests() <= {each.computer.name for each in demand.dependents if each.may_not_be_chosen_yet()}:
+            return False
         # The host's judge checks that the host comes up first.
         return demand.host is None or (demand.host.computer.can_start_guest and not demand.host.is_forbidden())
 
@@ -64,20 +64,11 @@ class AvailabilityJudge:
         could_run_pods = computer.has_heartbeat and not computer.has_power_off
         is_closed = self._is_wanted() and could_run_pods and not computer.accepts_pods
         self._closed.update(now, is_true=is_closed)
-        self._closed_without_cause.update(now, is_true=is_closed and not self._may_be_going_off())
+        self._closed_without_cause.update(now, is_true=is_closed and not self._demand.may_be_going_off())
         if self._closed_without_cause.seconds > _ACCEPT_SECONDS:
             self._report(Rule.NO_PODS, f"runs and {self._requester()} wants it, but has taken no pods for two minutes")
         if self._closed.seconds > _IGNORED_SECONDS:
             self._report(Rule.NO_PODS, f"has ignored its shutdown, and {self._requester()} has waited for 20 minutes")
-
-    def _may_be_going_off(self) -> bool:
-        computer = self._computer
-        if "off" in computer.drivers:
-            return True
-        if computer.unproven_at is None:
-            return False
-        ready_since = max(computer.unproven_at, computer.heartbeat.since, self._world.operator_since)
-        return self._world.now < ready_since + _UNPROVEN_SECONDS
 
     def on_power_off_command(self) -> None:
         demand, computer = self._demand, self._computer
