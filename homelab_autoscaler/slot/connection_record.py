@@ -89,7 +89,7 @@ class ClientWake:
 class ConnectionRecord(RecordWithDefaults):
     """Which client has requested a machine with `wakeOnConnection`, and which clients are ignored."""
 
-    annotation = f"{names.GROUP}/connections"
+    annotation = f"{names.GROUP}/connection-record"
     operator_only = True
 
     mac: MacAddress = ""

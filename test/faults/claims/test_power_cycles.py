@@ -11,6 +11,7 @@ from virtual.activity import ACTIVITY_CHECK
 from virtual.autoscaler import VirtualAutoscaler
 from virtual.cli import run_cli
 from virtual.cluster import NAMESPACE
+from virtual.connections import VirtualWatcher
 from virtual.daemon_sets import DaemonSet
 from virtual.pending_pods import CAPACITY, create_pending_pod
 
@@ -141,7 +142,19 @@ def wake(cluster):
     yield
 
 
+@contextmanager
+def connection(cluster):
+    watcher = VirtualWatcher(cluster)
+    cluster.restart()
+    cluster.apply_group(wakeOnDemand={"idleTimeout": "2m"})
+    watcher.add_machine(boot_seconds=5)
+    cluster.run(480)  # An earlier client would count as a mount or a monitor.
+    watcher.connect()
+    yield
+
+
 SCENARIOS = {
+    Call.CONNECTION: (connection, ["on", "off"]),
     Call.WAKE: (wake, ["on", "off"]),
     Call.SCRIPT: (script, ["on", "off"]),
     Call.POWER_TEST: (power_test, ["on", "off"]),

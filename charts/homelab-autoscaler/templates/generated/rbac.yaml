@@ -1791,8 +1791,8 @@ spec:
     - expression: '!(''infra.homecluster.dev/boot'' in variables.after) || ''infra.homecluster.dev/boot'' in variables.before && variables.before[''infra.homecluster.dev/boot''] == variables.after[''infra.homecluster.dev/boot'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/boot. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
-    - expression: '!(''infra.homecluster.dev/connections'' in variables.after) || ''infra.homecluster.dev/connections'' in variables.before && variables.before[''infra.homecluster.dev/connections''] == variables.after[''infra.homecluster.dev/connections'']'
-      message: 'only the operator can set or change the annotation infra.homecluster.dev/connections. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+    - expression: '!(''infra.homecluster.dev/connection-record'' in variables.after) || ''infra.homecluster.dev/connection-record'' in variables.before && variables.before[''infra.homecluster.dev/connection-record''] == variables.after[''infra.homecluster.dev/connection-record'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/connection-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
     - expression: '!(''infra.homecluster.dev/host-record'' in variables.after) || ''infra.homecluster.dev/host-record'' in variables.before && variables.before[''infra.homecluster.dev/host-record''] == variables.after[''infra.homecluster.dev/host-record'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/host-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
