@@ -62,7 +62,7 @@ class State(Enum):
     """Who answers for the address."""
 
     LISTENING = auto()
-    """The machine, another device, or nobody."""
+    """The machine or another device, if any."""
     HOLDING = auto()
     """The watcher, with its placeholder MAC address."""
     BOOTING = auto()
