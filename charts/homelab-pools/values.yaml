@@ -9,7 +9,7 @@ keep: true
 # Pools by name. Each entry is the spec of a `Group`, plus `machines`, which has the spec of each slot by name.
 # `adoptRunningMachines` defaults to true, and `manualPowerOn` to `{keepFor: 2h}`. With `manualPowerOn: {}`, a
 # machine with an activity check stays on for the idle timeout instead.
-# A machine's `kubernetesNodeName` defaults to its name.
+# A machine's `kubernetesNodeName` defaults to its name, unless it has a `probe`.
 groups: {}
 #  rack:
 #    wakeOnDemand: {idleTimeout: 10m}

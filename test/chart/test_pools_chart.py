@@ -34,6 +34,12 @@ def test_explicit_values_override_the_defaults():
     assert {body["metadata"]["namespace"] for body in objects} == {"cellar"}
 
 
+def test_standalone_machine_gets_no_node_name():
+    nas = {"probe": {"tcpSocket": {"host": "192.0.2.51", "port": 22}}, "wakeOnConnection": {"ports": [445]}}
+    _, slot = yaml.safe_load_all(render({"groups": {"storage": {"machines": {"nas": nas}}}}).stdout)
+    assert slot["spec"] == nas
+
+
 def test_pool_keeps_running_and_manually_started_machines_on_by_default():
     (group,) = yaml.safe_load_all(render({"groups": {"rack": {}}}).stdout)
     assert group["spec"] == {"adoptRunningMachines": True, "manualPowerOn": {"keepFor": "2h"}}

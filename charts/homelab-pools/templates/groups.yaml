@@ -24,6 +24,10 @@ metadata:
   {{- include "homelab-pools.metadata" $ | nindent 2 }}
     infra.homecluster.dev/group: {{ $group | quote }}
 spec:
+  {{- if $machine.probe }}
+  {{- toYaml $machine | nindent 2 }}
+  {{- else }}
   {{- set (deepCopy $machine) "kubernetesNodeName" ($machine.kubernetesNodeName | default $name) | toYaml | nindent 2 }}
+  {{- end }}
 {{- end }}
 {{- end }}
