@@ -18,6 +18,8 @@ OTHER_MAC = "52:54:00:00:99:99"
 
 
 def cache_real_mac(site):
+    # The test may begin minutes later, and the kernel would have removed the unused entry by then.
+    site.client.run("echo 3600 >/proc/sys/net/ipv4/neigh/lan/gc_stale_time")
     site.client.run(f"ip neighbour add {site.address} lladdr {site.machine.mac} dev lan nud reachable")
 
 

@@ -52,6 +52,8 @@ def test_watcher_that_was_killed_announces_the_running_machine_at_its_start(site
 
 
 def test_neighbour_entry_of_the_node_expires_after_a_kill(site):
+    site.node.run("ip neighbour flush dev lan")  # The kernel removes an unused entry at any time.
+    site.node.connect(site.address, 81).close()
     site.node.until_cached(site.address, site.placeholder)
     site.watcher.stop(signal.SIGKILL)
     # By default, the kernel takes eight seconds.
