@@ -58,7 +58,6 @@ class Judges:
 
     def _on_startup(self) -> None:
         self._startup_at = self._computer.world.now
-        self.waste.on_startup()
         self.connections.on_startup()
 
     def on_power_off_command(self) -> None:

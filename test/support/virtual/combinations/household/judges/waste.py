@@ -87,11 +87,6 @@ class WasteJudge:
     def on_action(self) -> None:
         self._cycle_times.clear()
 
-    def on_startup(self) -> None:
-        """Leave a cycle that a client causes to `ConnectionJudge`, which has a limit for each client."""
-        if self._demand.waking_client():
-            del self._cycle_times[-1:]
-
     def _count_cycle(self, _: Machine) -> None:
         if not self._computer.was_shut_down:
             return
