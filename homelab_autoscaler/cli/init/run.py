@@ -27,11 +27,12 @@ from homelab_autoscaler.cli.init.autoscaling import (
     wake_for,
 )
 from homelab_autoscaler.cli.init.changes import describe_differences
+from homelab_autoscaler.cli.init.connections import ConnectionSetup, ipv4_of
 from homelab_autoscaler.cli.init.definitions import Definitions
 from homelab_autoscaler.cli.init.discovery import POLL_INTERVAL, lookup_slot
 from homelab_autoscaler.cli.init.helm_values import explain_watcher, find_ipv4_address, missing_values
 from homelab_autoscaler.cli.init.key_trial import try_keys
-from homelab_autoscaler.cli.init.machine import Machine, driver_steps_of, machine_name, probe_host
+from homelab_autoscaler.cli.init.machine import Machine, driver_steps_of, machine_name
 from homelab_autoscaler.cli.init.ownership import create_from_file, find_gitops_tool
 from homelab_autoscaler.cli.init.preview import preview_pods
 from homelab_autoscaler.cli.init.selection import Selection
@@ -44,10 +45,9 @@ from homelab_autoscaler.cli.init.verification import (
     print_remaining_tests,
     print_test_commands,
 )
-from homelab_autoscaler.cli.init.wake_ports import ask_ports, find_open_ports, format_ports
+from homelab_autoscaler.cli.init.wake_ports import format_ports
 from homelab_autoscaler.cli.init.watts import ask_watts, check_watts_names
 from homelab_autoscaler.cli.yaml_files import as_yaml
-from homelab_autoscaler.connections.targets import machine_address
 from homelab_autoscaler.install import machine_setup
 from homelab_autoscaler.install.pool import group_manifest, pool_warnings, slot_manifest, slot_name, slot_with_spec
 from homelab_autoscaler.install.power_method import ACTIVITY_CHECK, NO_SHUTDOWN
@@ -112,7 +112,10 @@ class Init:
         self._path = options.file or Path(f"{self._default_pool}.yaml")
         self._definitions = Definitions(self._installation, self._path)
         self._slots = self._definitions.slots
-        self._selection = Selection(session, self._slots, self._default_pool, self._path, self._may_be_watched)
+        self._connections = ConnectionSetup(session.terminal, self._definitions, options.wake_ports)
+        self._selection = Selection(
+            session, self._slots, self._default_pool, self._path, self._connections.may_be_watched
+        )
 
     def run(self, address: str = "") -> None:
         """Set up the named machines, the standalone machine at `address`, or the machines that the user selects.
@@ -123,9 +126,8 @@ class Init:
         machines = self._selection.select(self._machines, address)
         slots = self._define_slots(machines, has_address=bool(address))
         # This does not stop the command, and comes last, because the upgrade restarts the operator.
-        values = missing_values(
-            self._installation, watched=[self._ipv4_of(s) for s in slots if s.spec.wake_on_connection]
-        )
+        watched = [ipv4_of(slot, self._selection.ips) for slot in slots if slot.spec.wake_on_connection]
+        values = missing_values(self._installation, watched=watched)
         self._set_up(machines, slots)
         if values:
             upgrade = self._installation.describe_helm_upgrade(*values)
@@ -188,7 +190,10 @@ class Init:
             self._with_check(self._new_slot(new[name], pool) if name in new else self._existing_slot(name, pool))
             for name, pool in pools.items()
         ]
-        slots = [self._with_wake_ports(slot, may_offer=has_address or slot.name in new) for slot in slots]
+        slots = [
+            self._connections.with_ports(slot, self._selection.ips, may_offer=has_address or slot.name in new)
+            for slot in slots
+        ]
         if file.is_changed:
             file.check_writable()
         return slots
@@ -279,7 +284,7 @@ class Init:
     def _check_wake_on_lan_enabled(self, machine: Machine) -> None:
         installation = self._installation
         if installation.rejects_wake_on_lan(lookup_slot(machine, {})):
-            is_watched = machine.probe is not None and self._may_be_watched(None)
+            is_watched = machine.probe is not None and self._connections.may_be_watched(None)
             values = missing_values(installation, watched=[find_ipv4_address(machine.ip)] if is_watched else ())
             raise CommandError(
                 "Wake-on-LAN is disabled in this installation. Set the Helm value wakeOnLan.enabled=true, or add the "
@@ -338,45 +343,6 @@ class Init:
         slot = self._definitions.slot(slot.name)
         if slot.spec.activity_check is None:
             raise CommandError("the cluster does not support spec.activityCheck. Upgrade the operator and its CRDs.")
-        return slot
-
-    def _may_be_watched(self, slot: Node | None) -> bool:
-        """Return whether a connection may have to wake a standalone machine. `slot` is None for a new one."""
-        if self._options.wake_ports is not None:
-            return bool(self._options.wake_ports)
-        if slot is not None:
-            return slot.spec.wake_on_connection is not None
-        return self._terminal.is_interactive or self._definitions.suggested_connections() is not None
-
-    def _ipv4_of(self, slot: Node) -> str:
-        """Return the IPv4 address at which the operator reaches a standalone machine, or ""."""
-        return find_ipv4_address(self._selection.ips.get(slot.name) or str(machine_address(slot) or probe_host(slot)))
-
-    def _with_wake_ports(self, slot: Node, *, may_offer: bool) -> Node:
-        """Return the slot with the ports that wake its machine. Only the flag replaces the ports that it has."""
-        ports, current, definitions = self._options.wake_ports, slot.spec.wake_on_connection, self._definitions
-        if slot.spec.probe is None or (ports is None and (current or not may_offer)):
-            return slot
-        if current and not ports:
-            raise UsageError(f"--wake-ports none: {slot.name} has ports. Remove spec.wakeOnConnection from its file.")
-        address, suggested = self._ipv4_of(slot), definitions.suggested_connections(slot)
-        if not address and ports:
-            raise UsageError(f"--wake-ports: {probe_host(slot)} has no IPv4 address. Use one, or omit the flag.")
-        if ports is None and address:
-            ports = tuple(suggested.ports) if suggested else ()
-            if self._terminal.is_interactive:
-                # This computer may be unable to reach a port at which the operator has just found the machine.
-                target = slot.spec.probe.target
-                probed = [target.port] if target and self._selection.ips.get(slot.name) else []
-                ports = ask_ports(self._terminal, slot.name, {*find_open_ports(address), *probed}, ports)
-        if not ports or (current and set(current.ports) == set(ports)):
-            return slot
-        if suggested and suggested.ignore_clients and not current:
-            definitions.edit_slot(slot, ("spec", "wakeOnConnection", "ignoreClients"), suggested.ignore_clients)
-        definitions.edit_slot(slot, ("spec", "wakeOnConnection", "ports"), list(ports))
-        slot = definitions.slot(slot.name)
-        if slot.spec.wake_on_connection is None:
-            raise CommandError("the cluster does not support spec.wakeOnConnection. Upgrade the operator and its CRDs.")
         return slot
 
     def _needs_ssh_setup(self, slot: Node) -> bool:
