@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.core import ConfigMap
 from homelab_autoscaler.connections.messages import HEARTBEAT_INTERVAL, REPORTS, TARGETS, Target, WatcherReport
+from homelab_autoscaler.connections.targets import split_target_key
 from homelab_autoscaler.connections.watcher.series import MAX_GAP
 from homelab_autoscaler.runtime import MergePatch, NotFoundError
 from homelab_simulation.lan import Presence, Segment
@@ -50,7 +51,7 @@ class SimulatedWatcher:
         Return the time of the next step. Also step after a change of a machine, a client or the targets.
         """
         targets = self._read_targets() if self.is_running else {}
-        keys = {key.partition(".")[2]: key for key in targets}
+        keys = {split_target_key(key)[1]: key for key in targets}
         machines = {}
         for name in sorted({*keys, *self._segments}):
             segment = self.segment(name)

@@ -8,7 +8,6 @@ from homelab_api.meta import KubeModel
 from homelab_api.schema import Bounds, CelRule, ListType, pattern_rule
 
 MAX_PORTS: Final = 16
-MAX_IGNORED_CLIENTS: Final = 32
 _OCTET: Final = "(25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])"
 
 # The API server rejects a message with `string(self)` as too costly.
@@ -29,7 +28,5 @@ class WakeOnConnection(KubeModel):
 
     ports: Annotated[list[_Port], ListType("set"), Bounds(min_items=1, max_items=MAX_PORTS)]
     """A connection to one of these ports wakes the machine, for example 445 for SMB."""
-    ignore_clients: Annotated[list[_Range], ListType("set"), Bounds(max_items=MAX_IGNORED_CLIENTS)] = Field(
-        default_factory=list
-    )
+    ignore_clients: Annotated[list[_Range], ListType("set"), Bounds(max_items=32)] = Field(default_factory=list)
     """IPv4 addresses and CIDR ranges whose connections never wake the machine."""

@@ -147,8 +147,7 @@ def connection(cluster):
     watcher = VirtualWatcher(cluster)
     cluster.restart()
     cluster.apply_group(wakeOnDemand={"idleTimeout": "2m"})
-    watcher.add_machine(boot_seconds=5)
-    cluster.run(480)  # An earlier client would count as a mount or a monitor.
+    watcher.add_sleeping_machine(boot_seconds=5)
     watcher.connect()
     yield
 

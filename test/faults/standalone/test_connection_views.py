@@ -7,8 +7,8 @@ from html import unescape
 
 import pytest
 from virtual.cli import run_cli
-from virtual.cluster import NAMESPACE, VirtualCluster
-from virtual.connections import ADDRESS, TV, VirtualWatcher, connection_slot_spec
+from virtual.cluster import NAMESPACE
+from virtual.connections import ADDRESS, TV, connection_slot_spec
 from virtual.people import set_on, shut_down, wait_for_status
 from virtual.ups import BATTERY, LOW_BATTERY, UPS_SPEC
 from virtual.views import doctor, machine_page, web_detail
@@ -25,25 +25,6 @@ pytestmark = [pytest.mark.faults, pytest.mark.slow]
 
 LAPTOP = "192.0.2.30"
 CAVEAT = "person behind an ignored address and port cannot wake .* automount, or let a monitor check another port"
-
-
-@pytest.fixture
-def cluster():
-    with VirtualCluster() as running:
-        yield running
-
-
-@pytest.fixture
-def watcher(cluster):
-    installed = VirtualWatcher(cluster)
-    cluster.start()
-    return installed
-
-
-def add_sleeping_nas(cluster, watcher, **options):
-    watcher.add_machine(boot_seconds=20, **options)
-    cluster.until("the watcher holds the address", watcher.is_holding, 1200, step=5)
-    cluster.run(370)
 
 
 def findings(cluster):
@@ -72,7 +53,7 @@ def wait_until_ignored(cluster):
 
 
 def test_views_show_the_ports_and_then_who_woke_the_machine(cluster, watcher):
-    add_sleeping_nas(cluster, watcher, slot=connection_slot_spec(22, 445, 8096))
+    watcher.add_sleeping_machine(slot=connection_slot_spec(22, 445, 8096))
     assert re.fullmatch(f"PASS .* 8096 of {ADDRESS} wakes the machine. The watcher runs on .*", findings(cluster))
     assert "not requested; a connection to port 22, 445 or 8096 wakes it" in run_cli(cluster, "status")
     assert_shown(cluster, "stays off until it is requested, for example by a connection to port 22")
@@ -98,7 +79,7 @@ def name_client(cluster, name):
 
 @pytest.mark.exhaustive
 def test_name_with_markup_in_an_edited_record_is_not_shown(cluster, watcher):
-    add_sleeping_nas(cluster, watcher)
+    watcher.add_sleeping_machine()
     watcher.connect(patience=120)
     cluster.run(60)
     for name in ("<b>odd</b>", "[red]odd", "`odd`", "\x1b[2Jodd", "::1%`odd`"):
@@ -141,7 +122,7 @@ def bug_report(cluster):
 @pytest.mark.exhaustive
 def test_report_omits_a_client_that_wakes_the_machine_too_often(cluster, watcher):
     cluster.apply_group(wakeOnDemand={"idleTimeout": "1m"})
-    add_sleeping_nas(cluster, watcher)
+    watcher.add_sleeping_machine()
     watcher.connect(client=LAPTOP, name="annas-laptop.lan", every=2 * 3600)
     cluster.until("the notification", lambda: "FrequentWakes" in cluster.reasons(), 24 * 3600, step=600)
 
@@ -187,7 +168,7 @@ OBSTACLES = {
 @pytest.mark.parametrize("obstacle", OBSTACLES)
 def test_doctor_predicts_whether_a_connection_wakes_the_machine(cluster, watcher, obstacle):
     cause, expected = OBSTACLES[obstacle]
-    add_sleeping_nas(cluster, watcher)
+    watcher.add_sleeping_machine()
     cause(cluster)
     cluster.run(30)
 
@@ -200,7 +181,6 @@ def test_doctor_predicts_whether_a_connection_wakes_the_machine(cluster, watcher
 
 
 def test_doctor_names_a_missing_watcher_once_and_warns_about_a_local_name(cluster):
-    cluster.start()
     spec = connection_slot_spec()
     cluster.add_standalone_machine(slot=spec | {"probe": spec["probe"] | {"aliases": ["nas.local"]}})
     cluster.add_standalone_machine("other")

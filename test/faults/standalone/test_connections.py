@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 from virtual.cli import run_cli
-from virtual.cluster import NAMESPACE, VirtualCluster
-from virtual.connections import ADDRESS, TV, VirtualWatcher, connection_slot_spec
+from virtual.cluster import NAMESPACE
+from virtual.connections import ADDRESS, TV, connection_slot_spec
 from virtual.people import log_in, log_out, notifications, set_on, shown, shut_down, wait_for_power
 from virtual.queries import job_commands
 from virtual.ups import LOW_BATTERY, UPS_SPEC
@@ -22,31 +22,7 @@ from homelab_autoscaler.slot.connection_record import ConnectionRecord
 pytestmark = [pytest.mark.faults, pytest.mark.slow]
 
 LAPTOP = "192.0.2.30"
-ECHO_WINDOW = 360
 LATE_EVENING = {"windows": [{"from": "22:00", "to": "23:00"}]}
-
-
-@pytest.fixture
-def cluster():
-    with VirtualCluster() as running:
-        yield running
-
-
-@pytest.fixture
-def watcher(cluster):
-    installed = VirtualWatcher(cluster)
-    cluster.start()
-    return installed
-
-
-def wait_until_held(cluster, watcher):
-    cluster.until("the watcher holds the address", watcher.is_holding, 1200, step=5)
-
-
-def add_sleeping_nas(cluster, watcher, **options):
-    watcher.add_machine(boot_seconds=20, **options)
-    wait_until_held(cluster, watcher)
-    cluster.run(ECHO_WINDOW + 10)
 
 
 def readiness(cluster):
@@ -66,7 +42,7 @@ def patch_spec(cluster, **spec):
 
 
 def test_connection_wakes_the_machine_for_one_idle_timeout(cluster, watcher):
-    add_sleeping_nas(cluster, watcher)
+    watcher.add_sleeping_machine()
     cluster.apply_schedule(schedule=LATE_EVENING)  # By default, it does not keep a standalone machine off.
     client = watcher.connect(name="tv.lan", patience=120)
     cluster.run(60)
@@ -83,7 +59,7 @@ def test_connection_wakes_the_machine_for_one_idle_timeout(cluster, watcher):
 
 @pytest.mark.exhaustive
 def test_use_keeps_the_machine_on_after_a_connection(cluster, watcher):
-    add_sleeping_nas(cluster, watcher)
+    watcher.add_sleeping_machine()
     watcher.connect()
     log_in(cluster)
     cluster.run(1800)
@@ -94,7 +70,7 @@ def test_use_keeps_the_machine_on_after_a_connection(cluster, watcher):
 
 @pytest.mark.exhaustive
 def test_machine_that_is_shut_down_after_a_connection_stays_off(cluster, watcher):
-    add_sleeping_nas(cluster, watcher)
+    watcher.add_sleeping_machine()
     watcher.connect()
     cluster.run(60)
     shut_down(cluster)
@@ -164,7 +140,7 @@ OBSTACLES = {
 @pytest.mark.matrix(short=1)
 @pytest.mark.parametrize("obstacle", OBSTACLES)
 def test_connection_is_overruled_like_any_request(cluster, watcher, obstacle):
-    add_sleeping_nas(cluster, watcher)
+    watcher.add_sleeping_machine()
     OBSTACLES[obstacle](cluster)
     cluster.run(30)
     watcher.connect()
@@ -176,7 +152,7 @@ def test_connection_is_overruled_like_any_request(cluster, watcher, obstacle):
 
 @pytest.mark.exhaustive
 def test_client_that_kept_trying_during_off_wakes_the_machine_afterwards(cluster, watcher):
-    add_sleeping_nas(cluster, watcher)
+    watcher.add_sleeping_machine()
     run_cli(cluster, "off m --for 30m")
     watcher.connect(every=120)
     cluster.run(1790)
@@ -186,7 +162,7 @@ def test_client_that_kept_trying_during_off_wakes_the_machine_afterwards(cluster
 
 @pytest.mark.exhaustive
 def test_connection_while_the_operator_is_down_wakes_the_machine_when_it_returns(cluster, watcher):
-    add_sleeping_nas(cluster, watcher)
+    watcher.add_sleeping_machine()
     cluster.kill_operator()
     watcher.connect()
     cluster.run(120)
@@ -197,7 +173,7 @@ def test_connection_while_the_operator_is_down_wakes_the_machine_when_it_returns
 @pytest.mark.exhaustive
 def test_connection_wakes_the_host_of_its_machine_first(cluster, watcher):
     cluster.add_standalone_machine("host", boot_seconds=20)
-    add_sleeping_nas(cluster, watcher, slot={"dependsOn": ["host"]})
+    watcher.add_sleeping_machine(slot={"dependsOn": ["host"]})
     watcher.connect()
     wait_for_power(cluster, "up", 120)
     assert cluster.power("host") == "up"
@@ -205,7 +181,7 @@ def test_connection_wakes_the_host_of_its_machine_first(cluster, watcher):
 
 @pytest.mark.exhaustive
 def test_request_for_a_machine_that_never_boots_ends(cluster, watcher):
-    add_sleeping_nas(cluster, watcher, never_boots=True)
+    watcher.add_sleeping_machine(never_boots=True)
     watcher.connect()
     cluster.run(800)
     assert (cluster.slot().status.requests, set(job_commands(cluster))) == ([], {"on"})
@@ -213,7 +189,7 @@ def test_request_for_a_machine_that_never_boots_ends(cluster, watcher):
 
 @pytest.mark.exhaustive
 def test_hourly_timer_causes_one_notification(cluster, watcher):
-    add_sleeping_nas(cluster, watcher)
+    watcher.add_sleeping_machine()
     watcher.connect(client=LAPTOP, name="mac.lan", every=3600)
     cluster.run(8 * 3600 - 60)
     assert notifications(cluster) == []
@@ -238,7 +214,6 @@ def test_condition_follows_the_watcher(cluster, watcher):
 
 
 def test_condition_names_the_helm_value_without_a_watcher(cluster):
-    cluster.start()
     cluster.add_standalone_machine(slot=connection_slot_spec())
     cluster.run(5)
     assert "wakeOnConnection.enabled=true" in readiness(cluster).message
@@ -246,7 +221,7 @@ def test_condition_names_the_helm_value_without_a_watcher(cluster):
 
 def test_watcher_loses_an_address_that_a_node_takes(cluster, watcher):
     watcher.add_machine()
-    wait_until_held(cluster, watcher)
+    watcher.wait_until_holding()
     node = {"metadata": {"name": "new"}, "status": {"addresses": [{"type": "InternalIP", "address": ADDRESS}]}}
     cluster.client.create_json(CoreNode, node, None)
     cluster.run(5)
@@ -255,7 +230,7 @@ def test_watcher_loses_an_address_that_a_node_takes(cluster, watcher):
 
 def test_removed_setting_leaves_nothing_behind(cluster, watcher):
     watcher.add_machine()
-    wait_until_held(cluster, watcher)
+    watcher.wait_until_holding()
     cluster.run(5)
     assert ConnectionRecord.annotation in cluster.slot().metadata.annotations
     patch_spec(cluster, wakeOnConnection=None)
@@ -278,7 +253,7 @@ def test_target_of_a_slot_that_vanished_while_the_operator_was_down_is_removed(c
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("name", [TARGETS, REPORTS])
 def test_connection_wakes_after_a_config_map_was_deleted(cluster, watcher, name):
-    add_sleeping_nas(cluster, watcher)
+    watcher.add_sleeping_machine()
     cluster.client.delete(ConfigMap, name, names.WATCHER_NAMESPACE)
     cluster.run(500)
     watcher.connect()

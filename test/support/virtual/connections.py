@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING, Any, Final
 from homelab_api import names
 from homelab_api.core import Namespace
 from homelab_autoscaler.connections.messages import REPORTS, TARGETS, WatcherReport
+from homelab_autoscaler.connections.targets import split_target_key
+from homelab_autoscaler.connections.watcher.series import ECHO_WINDOW
 from homelab_simulation.lan import LanClient, Presence
 from homelab_simulation.watcher import NODE, SimulatedWatcher
 
@@ -56,6 +58,15 @@ class VirtualWatcher:
         return self._cluster.add_standalone_machine(
             name, connection_slot_spec(address=address) | (slot or {}), **machine
         )
+
+    def add_sleeping_machine(self, **options: Any) -> None:
+        """Add a machine that has been off for so long that a new client is no echo."""
+        self.add_machine(**{"boot_seconds": 20, **options})
+        self.wait_until_holding()
+        self._cluster.run(ECHO_WINDOW + 10)
+
+    def wait_until_holding(self) -> None:
+        self._cluster.until("the watcher holds the address", self.is_holding, 1200, step=5)
 
     def connect(self, machine: str = "m", client: str = TV, port: int = SMB, **options: Any) -> LanClient:
         """Let a new client connect now. With `every=3`, it repeats that like a mount. See `LanClient` for `options`."""
@@ -114,7 +125,7 @@ class VirtualWatcher:
             self._record(WatcherReport.parse(change.stored.load().get("data", {}).get(NODE, "")) or WatcherReport())
 
     def _record(self, report: WatcherReport) -> None:
-        series = {key.partition(".")[2]: machine.series for key, machine in report.machines.items()}
+        series = {split_target_key(key)[1]: machine.series for key, machine in report.machines.items()}
         for name in {*series, *self._cluster.connections}:
             connections = {(str(entry.client), entry.port) for entry in series.get(name, ())}
             history = self._cluster.connections.setdefault(name, [])
