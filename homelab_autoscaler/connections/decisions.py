@@ -45,6 +45,8 @@ def next_record(
     """Return the record after a watcher's report. `report` is None if no watcher is running."""
     record = _count_wakes(record, boot, boot_window, now)
     record = replace(record, mac=(report and report.mac) or record.mac)
+    if record.since and record.boot_id != boot.id:
+        record = _end_sleep(record, record.since, boot)
     stored = record.request.connection if record.request else None
     if stored and not target.accepts(IPv4Address(stored.client), stored.port):
         record = replace(record, request=None)  # The user has changed the ports or the ignored clients.
@@ -71,16 +73,14 @@ def _connection(series: Series) -> Connection:
 
 def _begin_sleep(record: ConnectionRecord, boot: Boot, now: datetime) -> ConnectionRecord:
     """Return the record after the watcher has taken the address for the first time since this boot."""
-    was_short = record.since is not None and boot.since is not None and boot.since - record.since < _ECHO_WINDOW
-    unnamed = (replace(echo, name="") for echo in record.echoes)
-    return replace(
-        record,
-        boot_id=boot.id,
-        since=now.replace(microsecond=0),
-        echoes=(),
-        earlier_echoes=record.echoes,
-        short_sleep_echoes=(*record.short_sleep_echoes, *unnamed)[-2 * MAX_SERIES :] if was_short else (),
-    )
+    return replace(record, boot_id=boot.id, since=now.replace(microsecond=0), echoes=(), earlier_echoes=record.echoes)
+
+
+def _end_sleep(record: ConnectionRecord, since: datetime, boot: Boot) -> ConnectionRecord:
+    """Return the record after the first boot since the watcher took the address."""
+    was_short = boot.since is not None and boot.since - since < _ECHO_WINDOW
+    echoes = (*record.short_sleep_echoes, *(replace(echo, name="") for echo in record.echoes))
+    return replace(record, since=None, short_sleep_echoes=echoes[-2 * MAX_SERIES :] if was_short else ())
 
 
 def _is_echo(series: Series, record: ConnectionRecord, now: datetime) -> bool:

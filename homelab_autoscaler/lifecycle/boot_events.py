@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.meta import abbreviate
 from homelab_api.v2alpha1 import ClaimPhase
-from homelab_autoscaler.claim.sources import ROLLOUT, WAKE, describe_requester, source_of
+from homelab_autoscaler.claim.sources import CONNECTION, ROLLOUT, WAKE, describe_requester, source_of
 from homelab_autoscaler.claim.transitions import is_deleted_by_user
 from homelab_autoscaler.lifecycle.jobs.client import runs_power_driver
 from homelab_autoscaler.lifecycle.jobs.command import state_reporting_step, uses_wake_on_lan
@@ -180,6 +180,7 @@ class BootObserver:
             has_owner=snapshot.is_reclaimable,
             requester=abbreviate(requester, MAX_TEXT_LENGTH),
             waker=abbreviate(waker, MAX_TEXT_LENGTH),
+            is_for_connection={request.source for request in waking} == {CONNECTION},
             has_no_record=not self._has_record,
             is_shutdown_running=snapshot.has_begun_shutdown_job,
             keeps_command=self._can_command_still_take_effect(evidence),

@@ -101,7 +101,7 @@ class ConnectionRecord(RecordWithDefaults):
     boot_id: Text | None = None
     """The last boot after which the watcher took the machine's address."""
     since: Time | None = None
-    """When a watcher first took the address after that boot."""
+    """When a watcher first took the address after that boot. The next boot removes it."""
     echoes: tuple[Connection, ...] = ()
     """The connections that began within six minutes of `since`, as those of mounts and monitors do."""
     earlier_echoes: tuple[Connection, ...] = ()

@@ -71,6 +71,7 @@ class NewBoot(Event):
         has_owner: The machine has `killIfCommands`.
         requester: Who makes a waking request that counts, other than the `wake` command, or "".
         waker: Who has run `wake`, or "" if that request does not count.
+        is_for_connection: A client's connection is the only waking request that counts.
         has_no_record: The machine may have been running for a long time.
         is_shutdown_running: A shutdown Job has started, and its result is not recorded yet.
         keeps_command: The last power-off command can still take effect on this boot.
@@ -81,6 +82,7 @@ class NewBoot(Event):
     has_owner: bool = False
     requester: str = ""
     waker: str = ""
+    is_for_connection: bool = False
     has_no_record: bool = False
     is_shutdown_running: bool = False
     keeps_command: bool = False

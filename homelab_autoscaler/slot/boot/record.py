@@ -204,9 +204,9 @@ class Boot(RecordWithDefaults):
     has_grace: Flag = False
     """No user has ended the time for which the machine stays on after a boot."""
     restarts: Count = 0
-    """How many outside boots in a row have followed within ten minutes of the operator's power-off."""
+    """How many boots in a row, from outside or for a connection, came within ten minutes of a power-off."""
     restarted_at: Time | None = None
-    """The time of the last boot that `restarts` has counted. The wait after a restart begins then."""
+    """The time of the last outside boot that `restarts` has counted. The wait after a restart begins then."""
     recent_boots: tuple[Time, ...] = ()
     """The times of the last boots, without reboots. A machine that boots often gets a longer idle timeout."""
     was_shed: Flag = False

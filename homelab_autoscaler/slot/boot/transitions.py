@@ -194,8 +194,10 @@ def begin_boot(old: Boot, event: NewBoot) -> Boot:
     """Begin a new boot, and decide who has caused it."""
     origin, woken_by = _find_origin(old, event)
     startup, is_outside = old.outstanding_startup(event.at), origin is not Origin.OPERATOR
-    restarts = _count_restarts(old, event) if origin is Origin.OUTSIDE else 0
+    # A client also connects to a machine that is already restarting. Such a boot counts, but starts no wait.
+    restarts = _count_restarts(old, event) if origin is Origin.OUTSIDE or event.is_for_connection else 0
     earlier_restart = old.restarted_at if restarts and old.has_grace else None
+    restarted_at = event.at if restarts > old.restarts else earlier_restart
     return Boot(
         id=event.id,
         since=event.at,
@@ -207,7 +209,7 @@ def begin_boot(old: Boot, event: NewBoot) -> Boot:
         is_reclaim_due=is_outside and event.has_owner,
         has_grace=True,
         restarts=restarts,
-        restarted_at=event.at if restarts > old.restarts else earlier_restart,
+        restarted_at=restarted_at if is_outside else None,
         recent_boots=_recent_boots(old, event),
         was_shed=old.was_shed,
     )

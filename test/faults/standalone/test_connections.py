@@ -6,7 +6,7 @@ import pytest
 from virtual.cli import run_cli
 from virtual.cluster import NAMESPACE
 from virtual.connections import ADDRESS, TV, connection_slot_spec
-from virtual.people import log_in, log_out, notifications, set_on, shown, shut_down, wait_for_power
+from virtual.people import log_in, log_out, notifications, press_button, set_on, shown, shut_down, wait_for_power
 from virtual.queries import job_commands
 from virtual.ups import LOW_BATTERY, UPS_SPEC
 
@@ -108,6 +108,27 @@ def test_ignored_mount_wakes_nothing_after_restarts_of_the_watcher_and_the_opera
         watcher.start()
         cluster.run(600)
     assert (job_commands(cluster), ignored(cluster)) == (["on", "off"] * 2, {LAPTOP: "Repeated"})
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("boots", "stays_on"),
+    [("restart connection restart", True), ("connection restart", True), ("connection connection connection", False)],
+)
+def test_connection_does_not_hide_that_a_machine_restarts_by_itself(cluster, watcher, boots, stays_on):
+    cluster.apply_group(wakeOnDemand={"idleTimeout": "1m"})
+    watcher.add_machine(boot_seconds=20)
+    set_on(cluster, "--for 1m")
+    for number, boot in enumerate(boots.split()):
+        wait_for_power(cluster, "off", 600)
+        watcher.wait_until_holding()
+        if boot == "connection":
+            watcher.connect(client=f"192.0.2.{30 + number}")
+            wait_for_power(cluster, "up", 300)
+        else:
+            press_button(cluster)
+    cluster.run(900)
+    assert cluster.power() == ("up" if stays_on else "off")
 
 
 @pytest.mark.exhaustive

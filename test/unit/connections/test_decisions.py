@@ -136,6 +136,17 @@ def test_clients_that_take_turns_are_ignored_unless_the_machine_sleeps_in_betwee
     assert len(list(filter(None, wakers))) == wakes
 
 
+def test_boot_before_the_address_is_taken_does_not_reset_the_turns(nas):
+    wakers = []
+    for series in [MOUNT, TV.model_copy(update={"is_echo": True})] * 4:
+        nas.report(series)
+        wakers.append(nas.waker)
+        nas.now += timedelta(minutes=3)
+        nas.boot_and_go_down(after=timedelta(minutes=10))
+        nas.boot_and_go_down(origin=Origin.OUTSIDE)
+    assert len(list(filter(None, wakers))) == 4
+
+
 def test_report_about_an_earlier_boot_wakes_nothing(nas):
     nas.boot_and_go_down()
     nas.report(TV, boot_id="first")
