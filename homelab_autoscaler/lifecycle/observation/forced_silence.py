@@ -48,5 +48,6 @@ def _may_shut_down_unasked(snapshot: SlotObjects) -> bool:
     boot = snapshot.boot
     was_on = boot.startup is not None or (boot.since is not None and not boot.is_shut_down)
     may_be_on = was_on and boot.state in {State.STARTING, State.SILENT, State.NO_KUBELET}
-    may_be_used = snapshot.has_owner or snapshot.is_host or boot.silence is Silence.IN_USE
+    was_in_use = boot.silence is Silence.IN_USE or snapshot.activity.recently_used  # A check needs no kubelet.
+    may_be_used = snapshot.has_owner or snapshot.is_host or was_in_use
     return may_be_on and snapshot.slot.spec.probe is None and not may_be_used

@@ -19,6 +19,7 @@ from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.power_test import PowerCycleRunner
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.views.explain.slot import explain_slot
 from homelab_autoscaler.views.machine import group_by_slot
@@ -359,6 +360,19 @@ def test_machine_that_loses_only_its_kubelet_in_use_is_shut_down_once_it_is_idle
     assert shutdown_count(cluster) == 0
     use.program = ""
     cluster.until("shut down", lambda: shutdown_count(cluster), within=1500, step=20)
+
+
+@pytest.mark.exhaustive
+def test_power_cut_spares_a_silent_node_that_reported_use_only_after_losing_its_kubelet(cluster, use):
+    boot(cluster, ups=UPS_SPEC)
+    cluster.set_behaviour("m", kubelet_hung=True)
+    use.program = RSYNC
+    cluster.until("the check reports use", lambda: ActivityRecord.read(cluster.slot()).recently_used, 1500, step=20)
+    disconnect(cluster)
+    cluster.run(300)
+    power_cut(cluster)
+    cluster.run(600)
+    assert shutdown_count(cluster) == 0
 
 
 @pytest.mark.exhaustive

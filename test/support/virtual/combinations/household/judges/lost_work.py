@@ -85,6 +85,8 @@ class LostWorkJudge:
             return True
         if not self._is_in_power_cut():
             return False
+        if computer.responds_only_to_check:
+            return True
         is_silent = computer.heartbeat.last_at < self._job_began_at - SILENT_SECONDS
         is_spared = computer.is_standalone or computer.has_owner or computer.dependents or computer.answered_in_use
         return not (is_silent and is_spared)
