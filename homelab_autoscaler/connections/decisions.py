@@ -46,7 +46,7 @@ def next_record(
     record = _count_wakes(record, boot, boot_window, now)
     record = replace(record, mac=(report and report.mac) or record.mac)
     if record.since and record.boot_id != boot.id:
-        record = _end_sleep(record, record.since, boot)
+        record = _end_sleep(record)
     stored = record.request.connection if record.request else None
     if stored and not target.accepts(IPv4Address(stored.client), stored.port):
         record = replace(record, request=None)  # The user has changed the ports or the ignored clients.
@@ -67,6 +67,12 @@ def next_record(
     )
 
 
+def after_use(record: ConnectionRecord) -> ConnectionRecord:
+    """Return the record of a machine that is in use, which shows that its last waker was no monitor."""
+    waker = record.request.connection.key if record.request else None
+    return replace(record, short_sleep_echoes=tuple(echo for echo in record.short_sleep_echoes if echo.key != waker))
+
+
 def _connection(series: Series) -> Connection:
     return Connection(str(series.client), series.port, series.name)
 
@@ -76,30 +82,32 @@ def _begin_sleep(record: ConnectionRecord, boot: Boot, now: datetime) -> Connect
     return replace(record, boot_id=boot.id, since=now.replace(microsecond=0), echoes=(), earlier_echoes=record.echoes)
 
 
-def _end_sleep(record: ConnectionRecord, since: datetime, boot: Boot) -> ConnectionRecord:
-    """Return the record after the first boot since the watcher took the address."""
-    was_short = boot.since is not None and boot.since - since < _ECHO_WINDOW
-    echoes = (*record.short_sleep_echoes, *(replace(echo, name="") for echo in record.echoes))
-    return replace(record, since=None, short_sleep_echoes=echoes[-2 * MAX_SERIES :] if was_short else ())
+def _end_sleep(record: ConnectionRecord) -> ConnectionRecord:
+    """Return the record after the first boot since the watcher took the address.
+
+    An echo wakes the machine before slower monitors are seen. They would take turns if such a sleep forgot them.
+    """
+    request = record.request
+    is_cut_short = request and request.boot_id == record.boot_id and _is_among(request.connection, record.echoes)
+    echoes = {echo.key: replace(echo, name="") for echo in (*record.short_sleep_echoes, *record.echoes)}
+    return replace(record, since=None, short_sleep_echoes=tuple(echoes.values())[-MAX_SERIES:] if is_cut_short else ())
 
 
 def _is_echo(series: Series, record: ConnectionRecord, now: datetime) -> bool:
     """Return whether the series is an echo. A watcher that has restarted takes every new series for one."""
     is_early = record.since is not None and now <= record.since + _ECHO_WINDOW + _REPORT_DELAY
-    is_known = _count(_connection(series), (*record.echoes, *record.earlier_echoes)) > 0
+    is_known = _is_among(_connection(series), (*record.echoes, *record.earlier_echoes))
     return series.is_echo and (is_early or is_known)
 
 
 def _why_ignored(echo: Connection, record: ConnectionRecord, boot: Boot) -> IgnoreCause | None:
     if not boot.command.may_take_effect:
         return IgnoreCause.NOT_POWERED_OFF
-    # Two slow monitors can take turns, each waking the machine before the other one is seen.
-    takes_turns = _count(echo, record.short_sleep_echoes) >= 2
-    return IgnoreCause.REPEATED if _count(echo, record.earlier_echoes) or takes_turns else None
+    return IgnoreCause.REPEATED if _is_among(echo, (*record.earlier_echoes, *record.short_sleep_echoes)) else None
 
 
-def _count(connection: Connection, echoes: Sequence[Connection]) -> int:
-    return sum(echo.key == connection.key for echo in echoes)
+def _is_among(connection: Connection, echoes: Sequence[Connection]) -> bool:
+    return any(echo.key == connection.key for echo in echoes)
 
 
 def _next_request(

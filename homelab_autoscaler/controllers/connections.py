@@ -12,7 +12,7 @@ from homelab_api.core import ConfigMap, CoreNode
 from homelab_api.meta import ObjectMeta
 from homelab_api.v2alpha1 import Node, SlotCondition
 from homelab_autoscaler.connections import conditions
-from homelab_autoscaler.connections.decisions import MAX_DAILY_WAKES, next_record
+from homelab_autoscaler.connections.decisions import MAX_DAILY_WAKES, after_use, next_record
 from homelab_autoscaler.connections.messages import REPORTS, TARGETS
 from homelab_autoscaler.connections.reports import WatcherReports
 from homelab_autoscaler.connections.targets import build_target, machine_address, split_target_key, target_key
@@ -95,6 +95,7 @@ class ConnectionReconciler:
         if not snapshot.is_left_alone:
             window = boot_window(snapshot, deps.settings)
             record = next_record(record, target, report, snapshot.boot, boot_window=window, now=snapshot.now)
+            record = after_use(record) if snapshot.activity.recently_used else record
         if report is not None:
             self._update_slot(slot, record, conditions.reported(target, report, node))
         elif self._reports.is_empty:

@@ -132,6 +132,27 @@ def test_connection_does_not_hide_that_a_machine_restarts_by_itself(cluster, wat
 
 
 @pytest.mark.exhaustive
+@pytest.mark.parametrize("has_use", [False, True])
+def test_clients_take_turns_after_power_offs_only_if_they_use_the_machine(cluster, watcher, has_use):
+    cluster.apply_group(wakeOnDemand={"idleTimeout": "1m"})
+    watcher.add_machine(boot_seconds=20)
+    set_on(cluster, "--for 1m")
+    for client in (TV, LAPTOP):
+        watcher.wait_until_holding()
+        watcher.connect(client=client)
+        wait_for_power(cluster, "up", 300)
+        if has_use:
+            log_in(cluster)
+            cluster.run(300)
+            log_out(cluster)
+        wait_for_power(cluster, "off", 900)
+    watcher.wait_until_holding()
+    watcher.connect(client=TV)
+    cluster.run(180)
+    assert job_commands(cluster).count("on") == (4 if has_use else 3)
+
+
+@pytest.mark.exhaustive
 def test_mount_does_not_undo_the_shutdown_of_a_person(cluster, watcher):
     watcher.add_machine(on=True, slot={"shutdownPodSpec": None, "activityCheck": None})
     watcher.connect(client=LAPTOP, every=3)

@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from homelab_autoscaler.connections.decisions import next_record
+from homelab_autoscaler.connections.decisions import after_use, next_record
 from homelab_autoscaler.connections.messages import (
     HEARTBEAT_TIMEOUT,
     MAX_SERIES,
@@ -21,6 +21,7 @@ from homelab_autoscaler.slot.connection_record import ConnectionRecord, IgnoreCa
 WINDOW = timedelta(minutes=12)
 TARGET = Target(address="192.0.2.51", ports=(445, 8096), ignore_clients=("192.0.2.128/28",), is_down=True)
 TV = Series(client="192.0.2.20", port=8096)
+TV_ECHO = Series(client="192.0.2.20", port=8096, is_echo=True)
 MOUNT = Series(client="192.0.2.30", port=445, is_echo=True)
 
 
@@ -121,30 +122,33 @@ def test_restarted_watcher_makes_no_echo_of_a_new_client(nas):
     nas.now += timedelta(days=2)
     nas.report(MOUNT)
     assert nas.waker is None
-    nas.report(MOUNT, TV.model_copy(update={"is_echo": True}))
+    nas.report(MOUNT, TV_ECHO)
     assert (nas.waker, list(nas.ignored)) == ("192.0.2.20", ["192.0.2.30"])
 
 
-@pytest.mark.parametrize(("minutes_off", "wakes"), [(3, 4), (30, 8)])
-def test_clients_that_take_turns_are_ignored_unless_the_machine_sleeps_in_between(nas, minutes_off, wakes):
+@pytest.mark.parametrize("restarts", [False, True])
+def test_monitors_that_take_turns_wake_the_machine_once_each(nas, restarts):
     wakers = []
-    for series in [MOUNT, TV.model_copy(update={"is_echo": True})] * 4:
+    for series in [MOUNT, TV_ECHO] * 3:
         nas.report(series)
         wakers.append(nas.waker)
-        nas.now += timedelta(minutes=minutes_off)
-        nas.boot_and_go_down()
-    assert len(list(filter(None, wakers))) == wakes
+        if nas.waker:
+            nas.boot_and_go_down()
+        if restarts and len(wakers) < 3:
+            nas.boot_and_go_down(origin=Origin.OUTSIDE)  # Before the watcher has taken the address.
+    assert wakers == ["192.0.2.30", "192.0.2.20", None, None, None, None]
 
 
-def test_boot_before_the_address_is_taken_does_not_reset_the_turns(nas):
-    wakers = []
-    for series in [MOUNT, TV.model_copy(update={"is_echo": True})] * 4:
-        nas.report(series)
-        wakers.append(nas.waker)
-        nas.now += timedelta(minutes=3)
-        nas.boot_and_go_down(after=timedelta(minutes=10))
-        nas.boot_and_go_down(origin=Origin.OUTSIDE)
-    assert len(list(filter(None, wakers))) == 4
+@pytest.mark.parametrize("has_use", [False, True])
+def test_echo_wakes_again_after_use_or_after_a_sleep_that_no_echo_has_ended(nas, has_use):
+    nas.report(TV_ECHO)
+    nas.boot_and_go_down()
+    if has_use:
+        nas.record = after_use(nas.record)
+    nas.report(MOUNT if has_use else Series(client="192.0.2.21", port=445))
+    nas.boot_and_go_down()
+    nas.report(TV_ECHO)
+    assert nas.waker == "192.0.2.20"
 
 
 def test_report_about_an_earlier_boot_wakes_nothing(nas):
