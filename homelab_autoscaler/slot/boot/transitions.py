@@ -194,8 +194,7 @@ def begin_boot(old: Boot, event: NewBoot) -> Boot:
     """Begin a new boot, and decide who has caused it."""
     origin, woken_by = _find_origin(old, event)
     startup, is_outside = old.outstanding_startup(event.at), origin is not Origin.OPERATOR
-    # A client also connects to a machine that is already restarting. Such a boot counts, but starts no wait.
-    restarts = _count_restarts(old, event) if origin is Origin.OUTSIDE or event.is_for_connection else 0
+    restarts = _restarts_after(old, event, origin)
     earlier_restart = old.restarted_at if restarts and old.has_grace else None
     restarted_at = event.at if restarts > old.restarts else earlier_restart
     return Boot(
@@ -224,6 +223,15 @@ def _find_origin(old: Boot, event: NewBoot) -> tuple[Origin, str]:
     if startup:
         return Origin.WAKE if startup.is_wake else Origin.OPERATOR, startup.requester
     return Origin.UNKNOWN if event.has_no_record else Origin.OUTSIDE, ""
+
+
+def _restarts_after(old: Boot, event: NewBoot, origin: Origin) -> int:
+    if origin is not Origin.OUTSIDE and not event.is_for_connection:
+        return 0
+    restarts = _count_restarts(old, event)
+    # A client can connect to a machine that is already restarting. But several such boots in a row prove nothing.
+    is_repeat = origin is Origin.OPERATOR and old.origin is Origin.OPERATOR
+    return min(restarts, max(old.restarts, 1)) if is_repeat else restarts
 
 
 def _count_restarts(old: Boot, event: NewBoot) -> int:

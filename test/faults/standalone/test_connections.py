@@ -112,10 +112,15 @@ def test_ignored_mount_wakes_nothing_after_restarts_of_the_watcher_and_the_opera
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
-    ("boots", "stays_on"),
-    [("restart connection restart", True), ("connection restart", True), ("connection connection connection", False)],
+    ("boots", "hours_on"),
+    [
+        ("restart connection restart", 2),
+        ("connection restart", 1),
+        ("connection connection connection restart", 1),
+        ("connection connection connection", 0),
+    ],
 )
-def test_connection_does_not_hide_that_a_machine_restarts_by_itself(cluster, watcher, boots, stays_on):
+def test_connection_does_not_hide_that_a_machine_restarts_by_itself(cluster, watcher, boots, hours_on):
     cluster.apply_group(wakeOnDemand={"idleTimeout": "1m"})
     watcher.add_machine(boot_seconds=20)
     set_on(cluster, "--for 1m")
@@ -127,8 +132,10 @@ def test_connection_does_not_hide_that_a_machine_restarts_by_itself(cluster, wat
             wait_for_power(cluster, "up", 300)
         else:
             press_button(cluster)
-    cluster.run(900)
-    assert cluster.power() == ("up" if stays_on else "off")
+    cluster.run(hours_on * 3500)
+    assert cluster.power() == "up"
+    wait_for_power(cluster, "off", 900)
+    assert ("PowersOnByItself" in notifications(cluster)) == (hours_on > 1)
 
 
 @pytest.mark.exhaustive
