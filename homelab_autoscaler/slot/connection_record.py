@@ -107,7 +107,7 @@ class ConnectionRecord(RecordWithDefaults):
     earlier_echoes: tuple[Connection, ...] = ()
     """The `echoes` of the previous time that the machine was down."""
     short_sleep_echoes: tuple[Connection, ...] = ()
-    """The `echoes` of the last times in a row that an echo woke the machine, without wakers that then used it."""
+    """Earlier `echoes`, kept while echoes keep waking the machine. Use removes the one that has woken it."""
     wakes: tuple[ClientWake, ...] = ()
     """The requests of the last day that were followed by a boot."""
     frequent_clients: tuple[Text, ...] = ()

@@ -128,25 +128,30 @@ def test_restarted_watcher_makes_no_echo_of_a_new_client(nas):
 
 @pytest.mark.parametrize("restarts", [False, True])
 def test_monitors_that_take_turns_wake_the_machine_once_each(nas, restarts):
-    wakers = []
-    for series in [MOUNT, TV_ECHO] * 3:
+    for series in (MOUNT, TV_ECHO):
         nas.report(series)
-        wakers.append(nas.waker)
-        if nas.waker:
-            nas.boot_and_go_down()
-        if restarts and len(wakers) < 3:
-            nas.boot_and_go_down(origin=Origin.OUTSIDE)  # Before the watcher has taken the address.
-    assert wakers == ["192.0.2.30", "192.0.2.20", None, None, None, None]
+        assert nas.waker == str(series.client)
+        nas.boot_and_go_down()
+        if restarts:  # Before the watcher has taken the address.
+            nas.boot_and_go_down(origin=Origin.OUTSIDE)
+    nas.report(MOUNT, TV_ECHO)
+    assert nas.waker is None
 
 
-@pytest.mark.parametrize("has_use", [False, True])
-def test_echo_wakes_again_after_use_or_after_a_sleep_that_no_echo_has_ended(nas, has_use):
+def test_echo_that_was_followed_by_use_wakes_again_after_another_echo(nas):
     nas.report(TV_ECHO)
     nas.boot_and_go_down()
-    if has_use:
-        nas.record = after_use(nas.record)
-    nas.report(MOUNT if has_use else Series(client="192.0.2.21", port=445))
+    nas.record = after_use(nas.record)
+    nas.report(MOUNT)
     nas.boot_and_go_down()
+    nas.report(TV_ECHO)
+    assert nas.waker == "192.0.2.20"
+
+
+def test_echo_wakes_again_after_a_sleep_that_no_echo_has_ended(nas):
+    for series in (TV_ECHO, Series(client="192.0.2.21", port=445)):
+        nas.report(series)
+        nas.boot_and_go_down()
     nas.report(TV_ECHO)
     assert nas.waker == "192.0.2.20"
 
