@@ -10,7 +10,7 @@ from pydantic import Field, model_validator
 
 from homelab_api import names
 from homelab_api.driver_catalog import TWO_WAY_DRIVERS
-from homelab_api.meta import Conditions, KubeModel, ResourceInfo, Time
+from homelab_api.meta import Conditions, Duration, KubeModel, ResourceInfo, Time
 from homelab_api.partial import LOOKUP_NAME, UNKNOWN_NAME, Spec, TolerantObject
 from homelab_api.schema import (
     ANY_STRING,
@@ -27,6 +27,7 @@ from homelab_api.schema import (
     OptionalInCrd,
     ResourceList,
     SchemaFrom,
+    max_duration,
 )
 from homelab_api.v2alpha1.connections import WakeOnConnection
 from homelab_api.v2alpha1.energy import ClaimEnergy, EnergyRecord, SlotEnergy
@@ -169,6 +170,8 @@ class SlotSpec(Spec):
     """Estimated power consumption, for the energy report."""
     circuit: Circuit | None = None
     """Electrical circuit of the machine. Limits simultaneous startups to reduce inrush current."""
+    min_off_time: Annotated[Duration | None, max_duration("5m")] = None
+    """How long the machine stays off before the next startup, for example `30s`. Some boards hang if it is sooner."""
     node_capacity: ResourceList = Field(default_factory=dict)
     """Allocatable resources of this machine. Each one overrides what its node reports in the pool's template."""
     node_labels: Labels = Field(default_factory=dict)

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: scheduledmachines.5spot.finos.org
   annotations:
-    homelab-autoscaler.dev/schema: '21'
+    homelab-autoscaler.dev/schema: '22'
 spec:
   group: 5spot.finos.org
   names:

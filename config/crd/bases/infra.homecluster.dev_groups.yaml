@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: groups.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '21'
+    homelab-autoscaler.dev/schema: '22'
 spec:
   group: infra.homecluster.dev
   names:

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: nodes.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '21'
+    homelab-autoscaler.dev/schema: '22'
 spec:
   group: infra.homecluster.dev
   names:
@@ -5612,6 +5612,18 @@ spec:
                     default: 1
                 required:
                 - name
+              minOffTime:
+                description: How long the machine stays off before the next startup, for example `30s`. Some boards
+                  hang if it is sooner.
+                x-kubernetes-int-or-string: true
+                maxLength: 32
+                x-kubernetes-validations:
+                - rule: type(self) == string && self.matches('^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$') && 24 *
+                    duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds() - 23 * duration(self.replace('µ',
+                    'u').replace('d', 'ns')).getSeconds() <= 300
+                  message: 'not a duration of at most 5m: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 5m: use the units
+                    s, m, h and d, such as 90s, 1h30m or 14d'''
               nodeCapacity:
                 description: Allocatable resources of this machine. Each one overrides what its node reports in
                   the pool's template.

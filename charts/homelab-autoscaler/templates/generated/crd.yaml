@@ -5,7 +5,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '21'
+    homelab-autoscaler.dev/schema: '22'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -924,7 +924,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '21'
+    homelab-autoscaler.dev/schema: '22'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1372,7 +1372,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '21'
+    homelab-autoscaler.dev/schema: '22'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1556,7 +1556,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '21'
+    homelab-autoscaler.dev/schema: '22'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1922,6 +1922,14 @@ spec:
                     - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
                       messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
                       rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                minOffTime:
+                  description: 'How long the machine stays off before the next startup, for example `30s`. Some boards hang if it is sooner.'
+                  maxLength: 32
+                  x-kubernetes-int-or-string: true
+                  x-kubernetes-validations:
+                    - message: 'not a duration of at most 5m: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 5m: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
+                      rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 300'
                 nodeAnnotations:
                   additionalProperties:
                     maxLength: 131072
@@ -7205,7 +7213,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '21'
+    homelab-autoscaler.dev/schema: '22'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -7453,7 +7461,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '21'
+    homelab-autoscaler.dev/schema: '22'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -9106,7 +9114,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '21'
+    homelab-autoscaler.dev/schema: '22'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
