@@ -6,6 +6,7 @@ This code runs in the pod of a Job. The answer is untrusted. See docs/design/pow
 import copy
 import math
 from contextlib import closing, contextmanager
+from functools import partial
 from textwrap import shorten
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -24,6 +25,7 @@ from homelab_autoscaler.power.driver import (
 )
 from homelab_autoscaler.power.replies import decode_json, json_text
 from homelab_autoscaler.power.result import FAILED_ANSWERS, USE_ANSWERS, Activity
+from homelab_autoscaler.power.timetable import parse_timetable
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -136,6 +138,7 @@ def _ask_once(check: CheckRequest, job_context: DriverContext, deadline: float) 
     except Exception as error:  # noqa: BLE001 - its text may contain a secret
         problem = f"the check failed with an unexpected {type(error).__name__}"
         return Answer(Activity.UNKNOWN, f"{path}: {problem}. Check its settings, and report a bug if they are correct")
+    job_context.timetable, job_context.script_lacks_timetable = context.timetable, context.script_lacks_timetable
     # Only the installed script is known to tell guests from other use.
     may_be_guest = check.is_host and (step.driver != "ssh" or step.settings.get("command"))
     return answer._replace(activity=Activity.GUEST) if answer.activity is Activity.IN_USE and may_be_guest else answer
@@ -144,8 +147,8 @@ def _ask_once(check: CheckRequest, job_context: DriverContext, deadline: float) 
 @contextmanager
 def open_ssh(
     settings: SshCheck, check: CheckRequest, context: DriverContext
-) -> Iterator[Callable[[str], CommandOutput]]:
-    """Yield a function that runs commands in one login, unless the check's key belongs to the shutdown.
+) -> Iterator[Callable[[str, str], CommandOutput]]:
+    """Yield a function that runs a command with a standard input, unless the check's key belongs to the shutdown.
 
     Raises:
         NoConnectionError: The host accepts no connection.
@@ -170,16 +173,22 @@ def _ask_over_ssh(check: CheckRequest, context: DriverContext) -> Answer:
     command = settings.command or f"{sudo}{SCRIPT_PATH}{options}"
     uses_counters = False if check.is_forced else check.uses_counters  # Either option also reveals an old script.
     counters = "" if settings.command else {True: " --counters", False: " --no-counters", None: ""}[uses_counters]
+    # The key and the sudo rule allow only fixed arguments. Older scripts do not read their input.
+    clients = "" if settings.command else "".join(f"ignore-client {address}\n" for address in check.ignored_clients)
     with open_ssh(settings, check, context) as run:
-        output = run(command + counters)
+        output = run(command + counters, clients)
         is_old = bool(counters) and (output.is_refused_by_key or output.is_refused or lacks_counters(output.stdout))
         if is_old:
-            output = run(command)
-    line = output.stdout.decode("utf-8", "replace").partition("\n")[0].strip()
+            output = run(command, "")
+    line, *later_lines = (text.strip() for text in output.stdout.decode("utf-8", "replace").split("\n"))
+    if counters:
+        context.timetable = parse_timetable(later_lines, partial(_clean, context=context))
     answer = _parse(convert_answer(line, is_old_script=is_old, is_host=check.is_host), context)
     if is_old and answer == Answer(Activity.IDLE):
         answer = Answer(Activity.IDLE, _NO_LOAD_TEXT)
     if answer and (output.status == 0 or answer.activity is Activity.UNKNOWN):
+        if counters and answer.activity is not Activity.UNKNOWN:
+            context.script_lacks_timetable = context.timetable is None
         return answer
     if output.status == 0:
         raise SettingError(

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import KubeModel
     from homelab_autoscaler.power.meter import PowerDraw
     from homelab_autoscaler.power.result import Activity
+    from homelab_autoscaler.power.timetable import Timetable
 
 _REQUEST_SHARE: Final = 0.75
 """The part of the remaining time that one request may take. The rest is for reading the state if it gets no reply."""
@@ -182,7 +183,7 @@ class DriverContext:
         reported_state: The power state that the last device reported.
         probe_incomplete: Whether a probe had to leave something unchecked.
         transcript: Drivers record here what they send and receive. It removes secrets itself.
-        no_answer, mac_address, watts, watt_hours, activity: See `PowerResult`.
+        no_answer, mac_address, watts, watt_hours, activity, timetable, script_lacks_timetable: See `PowerResult`.
         idle_guard: The activity check of a shutdown, or None.
         meter_verdict: Which meters this Job has verified, and whether it found one unreliable.
         addresses: The IP address at which `connect` has reached each host.
@@ -209,6 +210,8 @@ class DriverContext:
         self.watts: float | None = None
         self.watt_hours: float | None = None
         self.activity: Activity | None = None
+        self.timetable: Timetable | None = None
+        self.script_lacks_timetable = False
         self.idle_guard: CommandGuard | None = None
         self._is_sending = self._sent_before = False
         self.meter_verdict = MeterVerdict()

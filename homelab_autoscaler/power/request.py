@@ -116,6 +116,7 @@ class CheckRequest:
         script_secrets: The Secrets of a custom shutdown pod. The check must not use a key from them.
         is_host: Other machines depend on this one, so a check that cannot rule out guests stops every shutdown.
         is_forced: The shutdown ignores all use except guests.
+        ignored_clients: IP addresses whose open files, storage sessions and light traffic do not count as use.
     """
 
     step: DriverStep
@@ -126,6 +127,7 @@ class CheckRequest:
     script_secrets: tuple[str, ...] = ()
     is_host: bool = False
     is_forced: bool = False
+    ignored_clients: tuple[str, ...] = ()
 
     def shutdown_secrets(self) -> list[str]:
         """Return the Secrets that may contain an SSH key which powers the machine off."""

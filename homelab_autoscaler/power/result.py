@@ -5,6 +5,7 @@ See docs/design/power-drivers.md.
 
 import json
 from enum import IntEnum, StrEnum
+from itertools import chain
 from typing import Annotated, Final, Literal
 
 from pydantic import AfterValidator, BeforeValidator, Field
@@ -14,11 +15,14 @@ from homelab_api.meta import KubeModel
 from homelab_autoscaler.formats.from_1.power_result import convert_result
 from homelab_autoscaler.formats.version import FORMAT
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.power.timetable import Timetable
 
 MAX_MESSAGE_LENGTH: Final = 900
 """In characters. It has room for the explanation of a device."""
 MAX_RESULT_BYTES: Final = 2048
 """The kubelet keeps 4 KiB of a termination message, and divides 12 KiB equally among the containers of a pod."""
+MAX_CHECK_RESULT_BYTES: Final = 4096
+"""For a result with a timetable. The pod of a power Job has at most three containers."""
 _MAX_METER_VALUE: Final = 1e11
 
 
@@ -95,6 +99,8 @@ class PowerResult(KubeModel):
         verified_meters: The IDs of the meters that measured a running machine for the first time.
         meter_unreliable: A meter contradicted the state of the machine or its relay. This overrides `verified_meters`.
         activity: The answer of an activity check that ended the Job. `message` then has the reason, or the fix.
+        timetable: The machine's own tasks, as the last activity check of the Job reported them.
+        script_lacks_timetable: The installed check of a standalone machine is too old to report tasks.
     """
 
     message: Annotated[str, BeforeValidator(lambda text: sanitize_message(str(text), MAX_MESSAGE_LENGTH))] = ""
@@ -109,24 +115,29 @@ class PowerResult(KubeModel):
     verified_meters: tuple[str, ...] = ()
     meter_unreliable: bool = False
     activity: Activity | None = None
+    timetable: Timetable | None = None
+    script_lacks_timetable: bool = False
 
     @classmethod
     def parse(cls, text: str) -> PowerResult:
         """Read the termination message of a driver's container. An invalid or newer one confirms nothing."""
         try:
-            return cls.model_validate_json(_in_current_format(text[:MAX_RESULT_BYTES]), strict=True)
+            return cls.model_validate_json(_in_current_format(text[:MAX_CHECK_RESULT_BYTES]), strict=True)
         except ValueError, RecursionError:
             if text.startswith("{") or text.endswith("}"):  # The kubelet can truncate either end.
                 return cls(message="the driver's result cannot be read", probe_incomplete=True, meter_unreliable=True)
             return cls(message=text, probe_incomplete=True)  # Empty, or an error of the container runtime.
 
     def serialize(self) -> str:
-        """Return the termination message. Only `message` is shortened to fit `MAX_RESULT_BYTES`."""
-        fields = self.model_dump(mode="json", by_alias=True, exclude_defaults=True)
-        text = json.dumps(fields | {"format": FORMAT}, ensure_ascii=False, separators=(",", ":"))
-        if len(text.encode()) <= MAX_RESULT_BYTES or not self.message:
-            return text
-        return self.model_copy(update={"message": self.message[: len(self.message) * 3 // 4]}).serialize()
+        """Return the termination message. Only `message` and `timetable` are shortened to fit its limit."""
+        result = self.model_copy(update={"timetable": None})
+        while len(_encode(result)) > MAX_RESULT_BYTES and result.message:
+            result = result.model_copy(update={"message": result.message[: len(result.message) * 3 // 4]})
+        for timetable in chain([self.timetable], self.timetable.shortened()) if self.timetable else ():
+            data = _encode(result.model_copy(update={"timetable": timetable}))
+            if len(data) <= MAX_CHECK_RESULT_BYTES:
+                return data.decode()
+        return _encode(result).decode()
 
     @property
     def text(self) -> str:
@@ -139,6 +150,11 @@ class PowerResult(KubeModel):
         """Return `text`, after the confirmed state or the meaning of the exit code."""
         label = self.power_state if code == ExitCode.DONE and self.power_state else _LABELS.get(code)
         return f"{label}: {self.text}" if label and self.text else self.text
+
+
+def _encode(result: PowerResult) -> bytes:
+    fields = result.model_dump(mode="json", by_alias=True, exclude_defaults=True)
+    return json.dumps(fields | {"format": FORMAT}, ensure_ascii=False, separators=(",", ":")).encode()
 
 
 def _in_current_format(text: str) -> str:

@@ -307,6 +307,8 @@ def build_result(code: ExitCode, text: str, context: DriverContext) -> PowerResu
         verified_meters=tuple(sorted(context.meter_verdict.verified)),
         meter_unreliable=context.meter_verdict.unreliable,
         activity=context.activity,
+        timetable=context.timetable,
+        script_lacks_timetable=context.script_lacks_timetable,
     )
 
 

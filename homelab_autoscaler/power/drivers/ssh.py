@@ -155,11 +155,11 @@ class SshDriver(Driver):
                     return True
         return False
 
-    def query(self, command: str) -> CommandOutput:
+    def query(self, command: str, stdin: str = "") -> CommandOutput:
         """Run a command that changes nothing. Raise a `PowerError` if it does not end or prints too much."""
-        return self._loop.run(self._query(self._log_in(), command))
+        return self._loop.run(self._query(self._log_in(), command, stdin))
 
-    async def _query(self, connection: asyncssh.SSHClientConnection, command: str) -> CommandOutput:
+    async def _query(self, connection: asyncssh.SSHClientConnection, command: str, stdin: str) -> CommandOutput:
         timeout, fix = self.context.request_timeout(), "Run it on that host to see why"
         try:
             async with asyncio.timeout(timeout):
@@ -167,6 +167,7 @@ class SshDriver(Driver):
                     partial(_LimitedSession, connection), command, encoding=None
                 )
                 with suppress(BrokenPipeError):  # The command has already ended.
+                    channel.write(stdin.encode())
                     channel.write_eof()
                 await channel.wait_closed()
         except TimeoutError:

@@ -1,7 +1,12 @@
 """Replaces the SSH session of an activity check. The rest of the check is the real code."""
 
 from dataclasses import dataclass, field
-from typing import Final
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from homelab_autoscaler.power.timetable import Timetable
 
 ACTIVITY_CHECK: Final = {
     "ssh": {
@@ -31,6 +36,22 @@ class MachineUse:
             return NO_ANSWER
         reason = self.program or ("" if "--ignore-logins" in command else self.login)
         return (self.output or (f"in use: {reason}" if reason else "idle")) if self.is_connected else None
+
+
+def open_files_answer(clients: Iterable[str], stdin: str) -> str:
+    """Return the answer of a machine on which these clients hold files open."""
+    is_open = any(f"ignore-client {client}" not in stdin.splitlines() for client in clients)
+    return "in use: a file is open over NFS" if is_open else "idle"
+
+
+def timetable_lines(timetable: Timetable) -> str:
+    """Return what the script prints after its answer."""
+    lines = [f"timetable {timetable.time_zone} +0000"]
+    lines += [f"task {' '.join(task)}" for task in timetable.tasks]
+    lines += [f"problem {problem}" for problem in timetable.problems]
+    if timetable.is_incomplete:
+        lines.append("incomplete a list of tasks cannot be read")
+    return "\n".join(lines)
 
 
 @dataclass

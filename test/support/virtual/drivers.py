@@ -114,9 +114,9 @@ def _open_check(settings: Any, check: Any, context: DriverContext) -> Any:
     return nullcontext(partial(_run_check, context))
 
 
-def _run_check(context: Any, command: str) -> CommandOutput:
+def _run_check(context: Any, command: str, stdin: str) -> CommandOutput:
     context.clock.wait(CHECK_SECONDS)
-    if (output := context.clock.request("check", command)) is None:
+    if (output := context.clock.request("check", (command, stdin))) is None:
         raise NoConnectionError("cannot connect")
     if output == NO_ANSWER:
         context.clock.wait(context.deadline - context.clock.monotonic())
@@ -132,7 +132,7 @@ class DriverRun:
         power_request: The power request for the driver.
         job: The name of the Job.
         bmc: Returns the web application of the simulated BMC.
-        check: See `MachineUse.answer`.
+        check: Answers a command and its standard input. See `MachineUse.answer`.
     """
 
     def __init__(
@@ -142,7 +142,7 @@ class DriverRun:
         job: str,
         bmc: Callable[[], Any],
         *,
-        check: Callable[[str], str | None],
+        check: Callable[[str, str], str | None],
     ) -> None:
         redfish.DeviceClient = _BridgedDeviceClient  # type: ignore[misc]
         activity.open_ssh = _open_check
@@ -176,7 +176,7 @@ class DriverRun:
                 if operation == "wait":
                     result = await self._sleep(argument)
                 elif operation == "check":
-                    result = self._check(argument)
+                    result = self._check(*argument)
                 elif operation == "call":
                     result = argument()
                 else:

@@ -7,12 +7,15 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from homelab_autoscaler.power.request import CHECK_CONTAINER, ENV_REQUEST, PowerRequest
+from homelab_autoscaler.power.timetable import Timetable
 from homelab_autoscaler.slot.job_identity import ENV_SLOT
 from kube_sandbox.kubelet.runtime import ContainerExit, NotReadyYetError, StartError
-from virtual.activity import Counters, MachineUse
+from virtual.activity import NO_ANSWER, Counters, MachineUse, open_files_answer, timetable_lines
 from virtual.drivers import SIGKILL_EXIT_CODE, DriverRun, power_request_of
 
 if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.power.result import PowerResult
     from homelab_simulation.machines.companion import MachineRoom
@@ -53,6 +56,8 @@ class ScriptRuntime:
         use: What answers the activity check of each machine.
         counters: What measures a machine's load. Without an entry, the check needs no two minutes to report idle.
             Otherwise, that wait would satisfy tests which expect a machine to stay on for another reason.
+        open_files: Returns the addresses of the clients that only hold a file open on a machine.
+        timetables: What the check of a standalone machine reports. None is a script that is too old for that.
         latest: The container that was started last.
     """
 
@@ -64,6 +69,8 @@ class ScriptRuntime:
         self.runs: list[tuple[str, str, str]] = []
         self.use: dict[str, Any] = defaultdict(MachineUse)
         self.counters: dict[str, Counters] = {}
+        self.open_files: dict[str, Callable[[], Iterable[str]]] = {}
+        self.timetables: dict[str, Timetable | None] = defaultdict(Timetable)
         self.latest: Any = None
         self.tasks: list[asyncio.Task[None]] = []
 
@@ -106,12 +113,17 @@ class ScriptRuntime:
         self.tasks.append(run.timer)
         return run
 
-    def _check(self, machine: str, command: str) -> str | None:
+    def _check(self, machine: str, command: str, stdin: str) -> str | None:
         answer = self.use[machine].answer(command) if self._fleet[machine].power == "up" else None
-        if answer is None or "--counters" not in command or machine not in self.counters:
+        if answer in {None, NO_ANSWER}:
             return answer
-        load = self.counters[machine].answer(len(self._fleet[machine].history), self._clock.monotonic())
-        return load if answer == "idle" else answer
+        if answer == "idle" and machine in self.open_files:
+            answer = open_files_answer(self.open_files[machine](), stdin)
+        if "--counters" in command and machine in self.counters:
+            load = self.counters[machine].answer(len(self._fleet[machine].history), self._clock.monotonic())
+            answer = load if answer == "idle" else answer
+        timetable = self.timetables[machine]
+        return answer if timetable is None or "counters" not in command else f"{answer}\n{timetable_lines(timetable)}"
 
     def _bmc(self) -> Any:
         return self._room.bmc.app

@@ -61,7 +61,7 @@ def test_installed_key_allows_a_command_for_each_kind_of_check(version, monkeypa
     allowed = {f"sudo -n /usr/local/sbin/homelab-activity-check {text}".strip() for text in options}
     refusal = CommandOutput(126, stderr=ssh_commands.KEY_LACKS_COMMAND)
 
-    def run(command):
+    def run(command, _stdin):
         return CommandOutput(0, b"idle\n") if command in allowed else refusal
 
     monkeypatch.setattr(activity, "open_ssh", lambda *_: nullcontext(run))
