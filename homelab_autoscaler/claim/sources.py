@@ -44,6 +44,7 @@ MANUAL: Final = Source(Call.MANUAL, "a user", "until its mode is changed", Reaso
 SCRIPT: Final = Source(Call.SCRIPT, "a command", "until the command exits")
 WAKE: Final = Source(Call.WAKE, "a wake command", "until the machine responds")
 CONNECTION: Final = Source(Call.CONNECTION, "a connection", "until the machine responds", Reason.IDLE)
+TIMETABLE: Final = Source(Call.TIMETABLE, "a scheduled task", "until the task has begun", Reason.IDLE)
 POWER_TEST: Final = Source(Call.POWER_TEST, "a power test", "until a test has passed")
 ADOPTION: Final = Source(
     Call.ADOPT,
@@ -74,7 +75,7 @@ SOURCES: Final[dict[str, Source]] = {
     source.call: source
     for source in (
         *(MANUAL, SCRIPT, WAKE, POWER_TEST, ADOPTION, MANUAL_POWER_ON, AUTOSCALER),
-        *(SCHEDULE, CONNECTION, WAKE_ON_DEMAND, DEPENDENCY, ROLLOUT, MAINTENANCE, *SCALE_DOWNS),
+        *(SCHEDULE, CONNECTION, TIMETABLE, WAKE_ON_DEMAND, DEPENDENCY, ROLLOUT, MAINTENANCE, *SCALE_DOWNS),
     )
 }
 AUTOSCALER_NAME: Final = "cluster-autoscaler"

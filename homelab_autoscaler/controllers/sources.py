@@ -17,6 +17,7 @@ from homelab_autoscaler.lifecycle.rules.user_requests import (
 )
 from homelab_autoscaler.maintenance.plan import maintenance_requests, upgrade_requests
 from homelab_autoscaler.schedule.backend.slot import window_requests
+from homelab_autoscaler.timetable.requests import timetable_requests
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -37,6 +38,7 @@ def source_table(
         SourceRow(power_test_requests),
         SourceRow(partial(window_requests, schedule_states)),
         SourceRow(connection_requests),
+        SourceRow(timetable_requests),
         SourceRow(dependency_requests),
         SourceRow(autoscaler_requests),
         SourceRow(partial(pod_requests, demand.workloads.view)),

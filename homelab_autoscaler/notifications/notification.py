@@ -20,6 +20,7 @@ from homelab_autoscaler.lifecycle.events import (
     MACHINE_RECLAIMED,
     POWER_KNOWN,
     POWER_MISMATCH,
+    TASK_MISSED,
 )
 from homelab_autoscaler.ups import events as ups
 
@@ -33,7 +34,7 @@ if TYPE_CHECKING:
 _HOUR: Final = 3600.0
 DEDUPE_SECONDS_BY_REASON: Final[dict[str, float]] = {
     **dict.fromkeys((*WARNING_CONDITIONS, POWER_MISMATCH), 6 * _HOUR),
-    **dict.fromkeys((SlotCondition.POWERS_ON_BY_ITSELF, FREQUENT_WAKES), 24 * _HOUR),
+    **dict.fromkeys((SlotCondition.POWERS_ON_BY_ITSELF, FREQUENT_WAKES, TASK_MISSED), 24 * _HOUR),
     # A warning and its all-clear alternate, at most once in a boot window.
     **dict.fromkeys((SlotCondition.POWER_UNKNOWN, POWER_KNOWN), _HOUR / 6),
     GroupCondition.MASS_FAILURE: _HOUR,
@@ -70,9 +71,9 @@ class Notification:
 
         The title contains the reason and the slot, so the same event on a slot and on its claim counts once. A
         warning about one expiring certificate can be recorded on several Groups, so its key is the message. So is that
-        of a warning about one of a machine's clients.
+        of a warning about one of a machine's clients or tasks.
         """
-        return self.message if self.reason in {CERTIFICATE_EXPIRING, FREQUENT_WAKES} else self.title
+        return self.message if self.reason in {CERTIFICATE_EXPIRING, FREQUENT_WAKES, TASK_MISSED} else self.title
 
 
 def notification_for_event(obj: KubeObject, event: RecordedEvent) -> Notification | None:

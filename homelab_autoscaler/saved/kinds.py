@@ -8,6 +8,7 @@ from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.requests import MAX_SCRIPTS, StoredRequests
+from homelab_autoscaler.slot.timetable_record import TimetableRecord
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -36,7 +37,9 @@ class SavedKind(NamedTuple):
 
 
 SAVED_KINDS: Final[dict[type[KubeObject], SavedKind]] = {
-    Node: SavedKind("slot", StoredRequests.annotation, (names.ANNOTATION_POWER_TEST_PASSED,)),
+    Node: SavedKind(
+        "slot", StoredRequests.annotation, (names.ANNOTATION_POWER_TEST_PASSED, TimetableRecord.annotation)
+    ),
     Group: SavedKind("pool", Freeze.annotation),
     ScheduledMachine: SavedKind("schedule", ANNOTATION_OVERRIDE),
 }

@@ -33,7 +33,7 @@ class ActivityRecord(RecordWithDefaults):
     skipped_counters: Flag = False
     """The check of a standalone machine ignored its load, for a power test or a forced shutdown."""
     baseline_at: Time | None = None
-    """When the check last ran during the idle timeout, only to save its counters."""
+    """When the check last ran only to save its counters and to report the timetable."""
     recently_used: Flag = False
     """The machine was in use, and has not been idle for two checks in a row since."""
     boot_id: Text = ""

@@ -61,6 +61,8 @@ class Call(StrEnum):
     """A user who ran `wake MACHINE`."""
     CONNECTION = "Connection"
     """A client that connected to a machine with `spec.wakeOnConnection`."""
+    TIMETABLE = "Timetable"
+    """The operator, for a scheduled task that the activity check of a standalone machine has reported."""
     WAKE_ON_DEMAND = "WakeOnDemand"
     """The operator, for a pending pod in a pool with `wakeOnDemand`."""
     MAINTENANCE = "Maintenance"

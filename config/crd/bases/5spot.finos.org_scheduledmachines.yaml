@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: scheduledmachines.5spot.finos.org
   annotations:
-    homelab-autoscaler.dev/schema: '22'
+    homelab-autoscaler.dev/schema: '23'
 spec:
   group: 5spot.finos.org
   names:
@@ -661,6 +661,7 @@ spec:
                     - ManualPowerOn
                     - Wake
                     - Connection
+                    - Timetable
                     - WakeOnDemand
                     - Maintenance
                     - Rollout
@@ -1513,6 +1514,7 @@ spec:
                     - ManualPowerOn
                     - Wake
                     - Connection
+                    - Timetable
                     - WakeOnDemand
                     - Maintenance
                     - Rollout

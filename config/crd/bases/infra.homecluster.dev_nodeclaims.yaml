@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: nodeclaims.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '22'
+    homelab-autoscaler.dev/schema: '23'
 spec:
   group: infra.homecluster.dev
   names:
@@ -103,6 +103,7 @@ spec:
                     - ManualPowerOn
                     - Wake
                     - Connection
+                    - Timetable
                     - WakeOnDemand
                     - Maintenance
                     - Rollout

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: prometheusspotschedules.spotschedules.5spot.finos.org
   annotations:
-    homelab-autoscaler.dev/schema: '22'
+    homelab-autoscaler.dev/schema: '23'
 spec:
   group: spotschedules.5spot.finos.org
   names:

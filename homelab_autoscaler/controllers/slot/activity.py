@@ -16,7 +16,10 @@ from homelab_autoscaler.lifecycle.step import CONTINUE, StepResult
 from homelab_autoscaler.power.result import USE_ANSWERS, Activity, PowerResult
 from homelab_autoscaler.runtime import ConflictError, patch_metadata
 from homelab_autoscaler.slot.activity_record import ActivityRecord
+from homelab_autoscaler.slot.boot.record import State
 from homelab_autoscaler.slot.power_test import is_under_test
+from homelab_autoscaler.slot.timetable_record import TimetableRecord
+from homelab_autoscaler.timetable.requests import recent_run
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -32,6 +35,8 @@ _SHORT_INTERVAL_SECONDS: Final = 60
 _URGENT_INTERVAL_SECONDS: Final = 20
 _MEASURING_SECONDS: Final = 120
 """`MIN_WINDOW` of the check's script."""
+_TIMETABLE_INTERVAL: Final = timedelta(hours=1)
+"""Each login can restart a machine's own sleep timer, so this is longer than such timers usually are."""
 _JOB_LIMIT: Final = timedelta(seconds=2 * PROBE_TIMEOUT_SECONDS)
 """For a Job that Kubernetes does not end, for example because the node of its pod is gone."""
 
@@ -46,7 +51,7 @@ def check_activity(deps: ControllerDependencies, snapshot: SlotSnapshot, result:
     try:
         if ask_at is not None and find_check_job(deps, slot) is None:
             return StepResult(_ask(deps, snapshot, ask_at))
-        requeue_at = _advance(deps, snapshot, wait, needs_baseline=_needs_baseline(snapshot))
+        requeue_at = _advance(deps, snapshot, wait, baseline_interval=_baseline_interval(snapshot, deps.settings))
     except ConflictError:  # An earlier step has written the slot.
         requeue_at = deps.after_requeue_delay(snapshot.now)
     return StepResult(requeue_at, (wait,) if wait else ())
@@ -69,29 +74,37 @@ def _idle_wait(snapshot: SlotSnapshot) -> Condition | None:
     return activity.find_wait(snapshot.slot, snapshot.now) if is_waiting and not snapshot.is_reclaimed else None
 
 
-def _needs_baseline(snapshot: SlotSnapshot) -> bool:
-    """Return whether the idle timeout is running for a machine whose check measures its load."""
+def _baseline_interval(snapshot: SlotSnapshot, settings: Settings) -> timedelta | None:
+    """Return how often the installed check of a standalone machine runs although no answer is awaited, or None.
+
+    During the idle timeout, it saves its counters, so that new work does not hide in a long average. At other times,
+    it only reports the timetable, because the machine can go down without a last check.
+    """
     claim = snapshot.owning_claim
-    is_held = holds.kept_until(snapshot) or holds.grace_until(snapshot)
-    is_idle = is_held or (claim is not None and release_due_at(claim, snapshot.group))
-    return bool(is_idle) and snapshot.is_running and not snapshot.is_reclaimed and has_counters(snapshot.slot)
+    if not snapshot.is_running or snapshot.is_reclaimed or not has_counters(snapshot.slot):
+        return None
+    is_held = holds.kept_until(snapshot) or holds.grace_until(snapshot) or recent_run(snapshot, settings)
+    if is_held or (claim is not None and release_due_at(claim, snapshot.group)):
+        return activity.SAMPLE_INTERVAL
+    is_going_off = snapshot.shutdown_progress.in_progress or snapshot.is_kept_from_pods
+    return _TIMETABLE_INTERVAL if snapshot.boot.state is State.UP and not is_going_off else None
 
 
 def _advance(
-    deps: ControllerDependencies, snapshot: SlotSnapshot, wait: Condition | None, *, needs_baseline: bool
+    deps: ControllerDependencies, snapshot: SlotSnapshot, wait: Condition | None, *, baseline_interval: timedelta | None
 ) -> datetime | None:
     """Follow the check's Job, start one or discard an obsolete answer. Return when to requeue, or None."""
     slot, record, claim = snapshot.slot, snapshot.activity, snapshot.owning_claim
     if claim is not None and claim.wants_machine and claim.is_starting_up:
         return None  # A write could conflict with those of the startup.
     if (job := find_check_job(deps, slot)) is not None:
-        return _follow_job(deps, snapshot, job, needs_baseline=needs_baseline)
+        return _follow_job(deps, snapshot, job, needs_baseline=baseline_interval is not None)
     if wait is None and not _is_script_starting(deps, snapshot):
         if _is_power_off_due(snapshot):
             return None
         kept = ActivityRecord() if _is_claimed_in_new_boot(snapshot) else record.without_answer()
-        _store(deps, snapshot, replace(kept, baseline_at=record.baseline_at if needs_baseline else None))
-        return _take_baseline(deps, snapshot) if needs_baseline else None
+        _store(deps, snapshot, replace(kept, baseline_at=record.baseline_at if baseline_interval else None))
+        return _take_baseline(deps, snapshot, baseline_interval) if baseline_interval else None
     ask_at = snapshot.now if wait in (None, activity.CHECKING) else _next_check_at(snapshot, deps.settings)
     return _ask(deps, snapshot, ask_at)
 
@@ -104,14 +117,11 @@ def _ask(deps: ControllerDependencies, snapshot: SlotSnapshot, ask_at: datetime)
     return ask_at if snapshot.now < ask_at else _create_job(deps, snapshot)
 
 
-def _take_baseline(deps: ControllerDependencies, snapshot: SlotSnapshot) -> datetime:
-    """Run the check only to save its counters. Without `due_since`, its answer is discarded. Return when to requeue.
-
-    It is repeated, so that new work does not hide in the average of a long idle timeout.
-    """
+def _take_baseline(deps: ControllerDependencies, snapshot: SlotSnapshot, interval: timedelta) -> datetime:
+    """Run the check if it is due. Without `due_since`, only its timetable is stored. Return when to requeue."""
     last = snapshot.activity.baseline_at
-    if last and abs(snapshot.now - last) < activity.SAMPLE_INTERVAL:
-        return last + activity.SAMPLE_INTERVAL
+    if last and abs(snapshot.now - last) < interval:
+        return last + interval
     return _create_job(deps, snapshot)
 
 
@@ -153,18 +163,26 @@ def _follow_job(
         _, check_at = deps.pods.check_start_problem(job, snapshot.now)  # Remembers why its pod cannot start.
         return check_at or deps.after_retry_interval(snapshot.now)
     owner = job.metadata.controller_owner()
-    is_awaited = snapshot.activity.due_since is not None  # A check can outlast the shutdown, and report its command.
-    if is_awaited and job.uid != snapshot.activity.job_uid and owner is not None and owner.uid == snapshot.slot.uid:
-        driver_exit = deps.pods.driver_exit(job)
-        result = driver_exit.result if driver_exit else PowerResult()
-        if result.activity is None:
-            problem = result.message or deps.pods.last_problem(job) or f"Job {job.name} ended without an answer"
-            result = PowerResult(message=f"{problem}. Run `homelab-autoscaler doctor`")
-        _store(deps, snapshot, activity.record_with_answer(snapshot, job, result, deps.settings))
+    record = snapshot.activity
+    is_new = job.uid != record.job_uid and owner is not None and owner.uid == snapshot.slot.uid
+    result = _read_result(deps, job) if is_new else None
+    if result and record.due_since:  # A check can outlast the shutdown, and report its command.
+        record = activity.record_with_answer(snapshot, job, result, deps.settings)
     elif needs_baseline:
-        _store(deps, snapshot, replace(snapshot.activity, baseline_at=snapshot.now.replace(microsecond=0)))
+        record = replace(record, baseline_at=snapshot.now.replace(microsecond=0))
+    _store(deps, snapshot, record, result)
     deps.jobs.delete(job)
     return deps.after_retry_interval(snapshot.now)
+
+
+def _read_result(deps: ControllerDependencies, job: Job) -> PowerResult:
+    """Return the result of a Job that has ended. Without an answer, its message has the cause and the fix."""
+    driver_exit = deps.pods.driver_exit(job)
+    result = driver_exit.result if driver_exit else PowerResult()
+    if result.activity is not None:
+        return result
+    problem = result.message or deps.pods.last_problem(job) or f"Job {job.name} ended without an answer"
+    return PowerResult(message=f"{problem}. Run `homelab-autoscaler doctor`")
 
 
 def _is_script_starting(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
@@ -191,8 +209,13 @@ def _is_claimed_in_new_boot(snapshot: SlotSnapshot) -> bool:
     return bool(claim and claim.wants_machine and used_boot) and snapshot.boot.id != used_boot
 
 
-def _store(deps: ControllerDependencies, snapshot: SlotSnapshot, record: ActivityRecord) -> None:
+def _store(
+    deps: ControllerDependencies, snapshot: SlotSnapshot, record: ActivityRecord, result: PowerResult | None = None
+) -> None:
+    """Write the record and the timetable of `result` in one patch, so that an idle answer never precedes its tasks."""
     changes = record.changes_or_removal(snapshot.slot)
+    if result is not None and has_counters(snapshot.slot):
+        changes |= TimetableRecord.read(snapshot.slot).with_result(result).changes_or_removal(snapshot.slot)
     shutdown = snapshot.shutdown_progress
     if record.reports_use_or_failure and not shutdown.in_progress and current_drain_start(snapshot):
         # Pods can arrive during the wait, so the next drain needs its full timeout.

@@ -25,6 +25,7 @@ from homelab_autoscaler.controllers.slot import (
     requests,
     slot_finalizer,
     status,
+    timetable,
     wake,
 )
 from homelab_autoscaler.controllers.slot.steps import Steps
@@ -84,7 +85,9 @@ def _sync_saved_settings(deps: ControllerDependencies, snapshot: SlotSnapshot) -
 
 def _record(steps: Steps) -> bool:
     """Store what has happened in the slot's records. A misconfigured or reclaimed slot needs this too."""
-    return steps.run(pause_drain, clock.correct_times, boot.record_boot, records.store_records)
+    return steps.run(
+        pause_drain, clock.correct_times, timetable.follow_timetable, boot.record_boot, records.store_records
+    )
 
 
 def _repair(steps: Steps) -> bool:

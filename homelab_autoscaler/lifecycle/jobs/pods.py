@@ -231,6 +231,12 @@ class JobPodInspector:
             return None
         return next((pod.driver_exit for pod in self.observe(job).pods.values() if pod.driver_exit), None)
 
+    def check_results(self, job: Job) -> list[PowerResult]:
+        """Return what each container of a finished Job that can run the activity check has reported, in order."""
+        containers = (CHECK_CONTAINER, CONTAINER) if runs_power_driver(job) else (CHECK_CONTAINER,)
+        statuses = (_container_status(pod, name) for pod in self._list_pods(job) for name in containers)
+        return [PowerResult.parse(status.terminated[1]) for status in statuses if status and status.terminated]
+
     def exited_with(self, job: Job, code: ExitCode) -> bool:
         """Return whether the Job's power driver exited with this code. Call `run_status` first."""
         with self._lock:

@@ -7,13 +7,19 @@ end. See docs/design/crash-safety.md.
 
 from dataclasses import replace
 from datetime import datetime, timedelta
+from functools import reduce
 from typing import TYPE_CHECKING
 
 from homelab_api.core import CoreNode, Job
 from homelab_api.meta import format_duration
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.jobs.client import has_check_container, job_timeout_start, was_unsuspended_by_operator
-from homelab_autoscaler.lifecycle.jobs.command import CHECK_CONTAINER_SECONDS, confirms_power_off, uses_wake_on_lan
+from homelab_autoscaler.lifecycle.jobs.command import (
+    CHECK_CONTAINER_SECONDS,
+    confirms_power_off,
+    has_counters,
+    uses_wake_on_lan,
+)
 from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.lifecycle.operation.watch import find_job_failure
@@ -29,6 +35,7 @@ from homelab_autoscaler.slot.boot.transitions import changes_for
 from homelab_autoscaler.slot.job_identity import job_slot_name
 from homelab_autoscaler.slot.lock import LockKind, read_lock
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
+from homelab_autoscaler.slot.timetable_record import TimetableRecord
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
@@ -108,7 +115,7 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
         outcome = Outcome.NOT_SENT if end.never_ran else Outcome.UNKNOWN
     event = ShutdownEnds(ended_at, outcome, end.last_error, end.failure)
     progress = replace(stored, job_name=job.name).ended(ended_at, outcome, end.failure)
-    annotations = progress.changes_to(slot) | _activity_changes(ctx, slot, job)
+    annotations = progress.changes_to(slot) | _activity_changes(ctx, slot, job) | _timetable_changes(ctx, slot, job)
     if not _has_booted_since(snapshot, ended_at):
         annotations |= changes_for(slot, _with_evidence(ctx, snapshot, event, result) if job.succeeded else event)
     ctx.deps.locks.release_and_annotate(slot, annotations)
@@ -128,6 +135,12 @@ def _activity_changes(ctx: TransitionContext, slot: Node, job: Job) -> dict[str,
         return ActivityRecord.changes(slot, None) if ends_use else {}
     record = activity.record_with_answer(replace(ctx.snapshot, slot=slot), job, driver_exit.result, ctx.deps.settings)
     return ActivityRecord.changes(slot, record)
+
+
+def _timetable_changes(ctx: TransitionContext, slot: Node, job: Job) -> dict[str, str | None]:
+    """Store the tasks that the Job's check has reported, which is the last one before the machine is off."""
+    results = ctx.deps.pods.check_results(job) if has_counters(slot) else ()
+    return reduce(TimetableRecord.with_result, results, TimetableRecord.read(slot)).changes_or_removal(slot)
 
 
 def _with_evidence(

@@ -5,7 +5,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '22'
+    homelab-autoscaler.dev/schema: '23'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -924,7 +924,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '22'
+    homelab-autoscaler.dev/schema: '23'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1064,6 +1064,7 @@ spec:
                         - ManualPowerOn
                         - Wake
                         - Connection
+                        - Timetable
                         - WakeOnDemand
                         - Maintenance
                         - Rollout
@@ -1372,7 +1373,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '22'
+    homelab-autoscaler.dev/schema: '23'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1556,7 +1557,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '22'
+    homelab-autoscaler.dev/schema: '23'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -7213,7 +7214,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '22'
+    homelab-autoscaler.dev/schema: '23'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -7461,7 +7462,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '22'
+    homelab-autoscaler.dev/schema: '23'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -8010,6 +8011,7 @@ spec:
                         - ManualPowerOn
                         - Wake
                         - Connection
+                        - Timetable
                         - WakeOnDemand
                         - Maintenance
                         - Rollout
@@ -8822,6 +8824,7 @@ spec:
                         - ManualPowerOn
                         - Wake
                         - Connection
+                        - Timetable
                         - WakeOnDemand
                         - Maintenance
                         - Rollout
@@ -9114,7 +9117,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '22'
+    homelab-autoscaler.dev/schema: '23'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
