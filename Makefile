@@ -194,7 +194,7 @@ test-cluster: $(TEST_ENV)
 	@$(BIN)/python -m pytest -v --tb=short -m '$(SCENARIOS)' -p no:randomly test/e2e/cluster $(ARGS)
 
 # Network tools and real servers for the tests of the power drivers, the activity check and the watcher.
-SERVERS := busybox curl dhcpcd-base dnsmasq-base dropbear-bin e2fsprogs gnutls-bin ipmitool iproute2 iputils-ping libvirt-clients mosquitto mosquitto-clients nftables nginx-light nut-server openipmi openssh-server openssl procps restic rsync samba screen smbclient snmp snmpd sudo tmux
+SERVERS := busybox cron curl dhcpcd-base dnsmasq-base dropbear-bin e2fsprogs gnutls-bin ipmitool iproute2 iputils-ping jq libvirt-clients mosquitto mosquitto-clients nftables nginx-light nut-server openipmi openssh-server openssl procps restic rsync samba screen smbclient snmp snmpd sudo tmux
 TALOS := $(abspath $(VENV))/talos
 
 .PHONY: servers
@@ -351,8 +351,8 @@ SHELLCHECK := $(abspath $(VENV))/shellcheck
 .PHONY: lint-shell
 lint-shell: $(INSTALLED)-installer
 	@command -v shellcheck >/dev/null || test -x $(SHELLCHECK)/bin/shellcheck || $(CONDA) $(SHELLCHECK) shellcheck=0.10.0
-	@PATH="$(SHELLCHECK)/bin:$$PATH" shellcheck homelab_autoscaler/install/homelab-activity-check homelab_autoscaler/install/*.sh \
-		examples/nas/activity.d/*
+	@PATH="$(SHELLCHECK)/bin:$$PATH" shellcheck --external-sources --check-sourced --source-path=SCRIPTDIR \
+		homelab_autoscaler/install/homelab-activity-check homelab_autoscaler/install/*.sh examples/nas/activity.d/*
 
 ACTIONLINT := $(abspath $(VENV))/actionlint
 
@@ -373,7 +373,7 @@ test-kubernetes: chosen-server
 fuzz: $(TEST_ENV) $(INSTALLED)-fuzz
 	@PYTHONPATH=test/support PYTHONHASHSEED=0 $(BIN)/python test/fuzz/run.py $(ARGS)
 
-BENCH ?= cli kopf reclaim fleet wake pods request rollout standalone week home connection
+BENCH ?= cli kopf reclaim fleet wake pods request rollout standalone week home family connection
 RUN_BENCH = env KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} PYTHONPATH=test/support PATH="$(HELM)/bin:$$PATH" \
 	BRIEF=$(BRIEF) $(BIN)/python test/bench/run.py
 

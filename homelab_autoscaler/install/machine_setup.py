@@ -12,6 +12,7 @@ from importlib import resources
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.driver_catalog import CHECK_USER
+from homelab_autoscaler.install.activity_script import read_check_script
 from homelab_autoscaler.power.ssh_commands import SystemctlCall
 
 if TYPE_CHECKING:
@@ -23,6 +24,7 @@ SHUTDOWN_USER: Final = "autoscaler"
 RECEIPT_REQUEST: Final = "restricted-key"
 """For this request, the check's key prints the shutdown's user, its key, the time of the setup and the time now."""
 WAKE_ON_LAN_COMMANDS: Final = "# Enable Wake-on-LAN now and after every boot.\nenable_wake_on_lan\n"
+AUTOSTART_COMMANDS: Final = "# Check that an appliance starts SSH and its shares at boot.\nrequire_autostart\n"
 MEASURE_COMMANDS: Final = (
     "# Show the machine's load beside the limits above which it counts as in use.\nshow_counters\n"
 )
@@ -107,7 +109,7 @@ def activity_check_commands(user: str, public_key: str) -> str:
         user: The user of the check, which is created if necessary.
         public_key: The key in the format of authorized_keys.
     """
-    script = resources.files(__package__).joinpath("homelab-activity-check").read_bytes()
+    script = read_check_script().encode()
     return f"""\
 # Let the operator ask whether the machine is in use, with another key.
 # The data is a compressed shell script. To read it, pass the data to: base64 -d | gzip -d

@@ -3,8 +3,9 @@
 import contextlib
 import shlex
 import subprocess
-from importlib.resources import files
+import tempfile
 
+from homelab_autoscaler.install.activity_script import read_check_script
 from kube_sandbox.testing.sync import eventually
 
 CHECK = "/usr/local/sbin/homelab-activity-check"
@@ -109,7 +110,10 @@ class Machine:
 def boot():
     """Yield a running `Machine`."""
     command = ["unshare", "--pid", "--kill-child", "--mount-proc", "--net", "--uts", "--cgroup", "setsid", "sh", "-ec"]
-    command += [BOOT, "sh", files("homelab_autoscaler.install") / "homelab-activity-check"]
-    with subprocess.Popen(command, env=ENVIRONMENT, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as init:
-        assert init.stdout.readline() == b"booted\n"
-        yield Machine(init.pid)
+    with tempfile.NamedTemporaryFile("w") as script:
+        script.write(read_check_script())
+        script.flush()
+        command += [BOOT, "sh", script.name]
+        with subprocess.Popen(command, env=ENVIRONMENT, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as init:
+            assert init.stdout.readline() == b"booted\n"
+            yield Machine(init.pid)

@@ -3,7 +3,6 @@
 import asyncio
 import re
 import shlex
-from importlib import resources
 
 import asyncssh
 import pytest
@@ -11,6 +10,7 @@ import released
 from devices.appliances import APPLIANCES, Proxmox, Synology, TrueNas
 from devices.openssh import FreshMachine, OpenSshMachine
 
+from homelab_autoscaler.install.activity_script import read_check_script
 from homelab_autoscaler.install.machine_setup import activity_check_commands, as_root_block, as_script, ssh_commands
 from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
 from homelab_autoscaler.power.result import ExitCode
@@ -184,8 +184,7 @@ def test_key_of_the_check_runs_the_script_as_root_and_nothing_else(host, user, s
     shutdown = ssh_commands({"user": user}, host.public_key("other"))
     block = "umask 077\n" + as_root_block(shutdown + activity_check_commands(user, host.public_key()))
     assert host.set_up(block) == host.set_up(block) == COMPLETE
-    packaged = resources.files("homelab_autoscaler.install").joinpath("homelab-activity-check").read_text()
-    assert host.set_up(f"stat -c '%U %a' {SCRIPT}; cat {SCRIPT}") == f"root 755\n{packaged}"
+    assert host.set_up(f"stat -c '%U %a' {SCRIPT}; cat {SCRIPT}") == f"root 755\n{read_check_script()}"
     check = sudo + SCRIPT
     ((_, answer),) = run_commands(host, user, [check])
     assert re.match("idle|in use: |unknown: ", answer)
