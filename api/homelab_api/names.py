@@ -107,6 +107,12 @@ ANNOTATION_ABANDON: Final = f"{GROUP}/abandon"
 """On a slot or claim, set to its UID: stop waiting for the power-off. The machine may stay on."""
 ANNOTATION_NEEDS_MACHINES: Final = f"{GROUP}/needs-machines"
 """On a pod: the slots whose machines must be on while the pod runs, separated by commas."""
+ANNOTATION_FOLLOWS_MACHINE: Final = f"{GROUP}/follows-machine"
+"""On a Deployment or StatefulSet: the slot whose machine it [follows](../guides/following-apps.md)."""
+ANNOTATION_FOLLOWS_SIGNAL: Final = f"{GROUP}/follows-signal"
+"""Like `follows-machine`, for a workload that KEDA or an HPA scales. The operator never changes it."""
+ANNOTATION_STOPPED_REPLICAS: Final = f"{GROUP}/stopped-replicas"
+"""The replicas of a workload before the operator scaled it to zero, or `overridden` if another writer raised them."""
 
 # Annotations on NodeReclaims
 ANNOTATION_RECLAIMED_NODE_NAME: Final = f"{GROUP}/reclaimed-node-name"

@@ -18,7 +18,7 @@ from homelab_autoscaler.slot.connection_record import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Collection, Sequence
     from datetime import datetime
 
     from homelab_autoscaler.connections.messages import MachineReport, Series, Target
@@ -31,6 +31,8 @@ _DAY: Final = timedelta(days=1)
 _MAX_STORED_WAKES: Final = 64
 _ECHO_WINDOW: Final = timedelta(seconds=ECHO_WINDOW)
 _REPORT_DELAY: Final = timedelta(seconds=10)
+_MOUNT_PORTS: Final = frozenset({111, 139, 445, 2049, 3260, 4420, 20048})
+"""Of NFS with rpcbind and mountd, SMB, iSCSI and NVMe-oF."""
 
 
 def next_record(
@@ -41,8 +43,13 @@ def next_record(
     *,
     boot_window: timedelta,
     now: datetime,
+    app_nodes: Collection[str] = (),
 ) -> ConnectionRecord:
-    """Return the record after a watcher's report. `report` is None if no watcher is running."""
+    """Return the record after a watcher's report.
+
+    `report` is None if no watcher is running. `app_nodes` are the addresses of the nodes on which an app runs that
+    follows the machine.
+    """
     record = _count_wakes(record, boot, boot_window, now)
     record = replace(record, mac=(report and report.mac) or record.mac)
     if record.since and record.boot_id != boot.id:
@@ -51,10 +58,12 @@ def next_record(
     if stored and not target.accepts(IPv4Address(stored.client), stored.port):
         record = replace(record, request=None)  # The user has changed the ports or the ignored clients.
     if report is None or not (target.is_down and report.has_taken_address and report.boot_id == boot.id):
-        return replace(record, ignored=())
+        return replace(record, ignored=(), app_mounts=record.app_mounts if target.is_down else ())
     if record.boot_id != boot.id:
         record = _begin_sleep(record, boot, now)
-    series = [entry for entry in report.series if target.accepts(entry.client, entry.port)]
+    accepted = [entry for entry in report.series if target.accepts(entry.client, entry.port)]
+    mounts = [entry for entry in accepted if _is_mount_of_app(entry, record, app_nodes)]
+    series = [entry for entry in accepted if entry not in mounts]
     echoes = [_connection(entry) for entry in series if _is_echo(entry, record, now)]
     all_echoes = {echo.key: echo for echo in (*record.echoes, *echoes)}
     ignored = {echo: cause for echo in echoes if (cause := _why_ignored(echo, record, boot))}
@@ -63,6 +72,7 @@ def next_record(
         record,
         echoes=tuple(all_echoes.values())[:MAX_SERIES],
         ignored=tuple(IgnoredConnection(echo, cause) for echo, cause in ignored.items()),
+        app_mounts=tuple(map(_connection, mounts)),
         request=_next_request(record.request, waking, boot, boot_window, now),
     )
 
@@ -91,6 +101,12 @@ def _end_sleep(record: ConnectionRecord) -> ConnectionRecord:
     is_cut_short = request and request.boot_id == record.boot_id and _is_among(request.connection, record.echoes)
     echoes = {echo.key: replace(echo, name="") for echo in (*record.short_sleep_echoes, *record.echoes)}
     return replace(record, since=None, short_sleep_echoes=tuple(echoes.values())[-MAX_SERIES:] if is_cut_short else ())
+
+
+def _is_mount_of_app(series: Series, record: ConnectionRecord, app_nodes: Collection[str]) -> bool:
+    """Return whether the series belongs to a following app. A watcher still reports it after the app's pod is gone."""
+    is_new = series.port in _MOUNT_PORTS and str(series.client) in app_nodes
+    return is_new or _is_among(_connection(series), record.app_mounts)
 
 
 def _is_echo(series: Series, record: ConnectionRecord, now: datetime) -> bool:

@@ -30,6 +30,7 @@ from homelab_autoscaler.runtime import (
     patch_metadata,
 )
 from homelab_autoscaler.slot.connection_record import ConnectionRecord
+from homelab_autoscaler.slot.following_apps import FollowingApps
 from homelab_autoscaler.slot.machine_addresses import hosts_of_node
 
 if TYPE_CHECKING:
@@ -93,8 +94,10 @@ class ConnectionReconciler:
         slot, record = snapshot.slot, ConnectionRecord.read(snapshot.slot)
         node, report = found or ("", None)
         if not snapshot.is_left_alone:
-            window = boot_window(snapshot, deps.settings)
-            record = next_record(record, target, report, snapshot.boot, boot_window=window, now=snapshot.now)
+            window, app_nodes = boot_window(snapshot, deps.settings), FollowingApps.read(slot).node_addresses
+            record = next_record(
+                record, target, report, snapshot.boot, boot_window=window, now=snapshot.now, app_nodes=app_nodes
+            )
             record = after_use(record) if snapshot.activity.recently_used else record
         if report is not None:
             self._update_slot(slot, record, conditions.reported(target, report, node))

@@ -13,16 +13,15 @@ from homelab_autoscaler.slot.pod_policy import PodPolicy
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
-    from concurrent.futures import Future
     from datetime import datetime
 
     from homelab_api.v2alpha1 import Group
-    from homelab_api.v2alpha1.probe import Probe, ProbeStatus
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
     from homelab_autoscaler.runtime import Manager
     from homelab_autoscaler.schedule.shipped.prometheus import PrometheusServer
     from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.slot.prober import Prober
     from homelab_autoscaler.ups.reading import UpsReader
 
 MIN_REQUEUE_SECONDS: Final = 0.01
@@ -41,6 +40,7 @@ class ControllerOptions(LifecycleOptions):
         workload_clusters: Manage the nodes of Cluster API machines in the clusters of their kubeconfig Secrets.
         agent_namespace: The namespace of the reclaim agents.
         has_watcher: The watcher for `wakeOnConnection` is installed.
+        following_apps: Watch Deployments and StatefulSets, and scale those that follow a machine.
         autoscaler_calls: Tracks whether Cluster Autoscaler calls the provider. None if the provider is disabled.
         startup_taint_warning: A function that returns a warning if a Group has readiness taints that are missing from
             Cluster Autoscaler's `--startup-taint` flags, and "" otherwise. None if the flags are unknown.
@@ -56,12 +56,13 @@ class ControllerOptions(LifecycleOptions):
     workload_clusters: bool = False
     agent_namespace: str = names.AGENT_NAMESPACE
     has_watcher: bool = False
+    following_apps: bool = False
     autoscaler_calls: AutoscalerCallTracker | None = None
     startup_taint_warning: Callable[[Group], str] | None = None
     wake_trigger: Trigger = field(default_factory=Trigger)
     prometheus_servers: Mapping[str, PrometheusServer] = field(default_factory=dict)
     ups_reader: UpsReader | None = None
-    prober: Callable[[Probe], Future[ProbeStatus]] | None = None
+    prober: Prober | None = None
 
     @property
     def schedule_namespace(self) -> str | None:

@@ -6,6 +6,7 @@ from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers import (
+    apps,
     connections,
     group,
     job_monitor,
@@ -79,7 +80,8 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
     """Register all informers and controllers with the manager."""
     register_informers(manager.cache, options.namespace, options.schedule_namespace)
     schedule_states, calls = ScheduleStateCache(), options.autoscaler_calls
-    demand = PodRequests(Workloads(manager, settings.retry_interval), options.wake_trigger)
+    workloads = Workloads(manager, settings.retry_interval, has_apps=options.following_apps)
+    demand = PodRequests(workloads, options.wake_trigger)
     sources = source_table(schedule_states, demand, calls.is_connected if calls else lambda _: False)
     deps = ControllerDependencies(manager, settings, options, SlotSchedules(schedule_states), sources)
     deps.operator.mounts, deps.operator.are_pods_syncing = demand.mounts, demand.workloads.is_syncing
@@ -101,6 +103,7 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
     wake.setup(manager, deps, demand, enqueue_slot)
     rollout.setup(manager, deps, demand.workloads)
     idle.setup(manager, deps, demand.workloads)
+    apps.setup(manager, deps, workloads)
     maintenance.setup(manager, deps)
     node_memory.setup(manager, deps, demand.workloads)
     ejector = Ejector(deps, agent_config)

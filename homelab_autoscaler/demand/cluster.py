@@ -11,6 +11,8 @@ from homelab_api.core.policy import PodDisruptionBudget
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.apps.app import APP_KINDS
+from homelab_autoscaler.apps.following import Following
 from homelab_autoscaler.claim.availability import AvailabilityInput
 from homelab_autoscaler.demand.pod_fit.device_summaries import (
     DEVICE_KINDS,
@@ -32,6 +34,8 @@ from homelab_autoscaler.lifecycle.observation.snapshot_readers import (
 )
 from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError
 from homelab_autoscaler.slot.device_conflicts import device_index_keys, find_lost_device
+from homelab_autoscaler.slot.following_apps import FollowingApps
+from homelab_autoscaler.slot.ignored_pods import is_ignored
 from homelab_autoscaler.slot.node_slots import is_standalone_pool, node_slots
 from homelab_autoscaler.slot.reclaim_request import pending_reclaim_request
 from homelab_autoscaler.slot.remembered_node import LABEL, RESOURCE
@@ -68,7 +72,7 @@ class ClusterView:
     """The pools and workloads of a cluster at about the same time. Lookups build their index on first use.
 
     Attributes:
-        objects: The objects of each of the `VIEW_KINDS` and `DEVICE_KINDS`. A kind that is left out has no objects.
+        objects: The objects of the `VIEW_KINDS`, `DEVICE_KINDS` and `APP_KINDS`. A kind that is left out has none.
     """
 
     objects: Mapping[type[KubeObject], Sequence[Any]]
@@ -91,6 +95,15 @@ class ClusterView:
         """The objects of Dynamic Resource Allocation."""
         claims, templates = self.all(ResourceClaimSummary), self.all(ClaimTemplateSummary)
         return Devices(self.all(SliceSummary), self.all(DeviceClassSummary), claims, templates)
+
+    @cached_property
+    def following(self) -> Following:
+        """The apps that follow a machine."""
+        return Following((app for kind in APP_KINDS for app in self.all(kind)), self.all(Node))
+
+    def is_ignored(self, pod: PodSummary, slot: Node) -> bool:
+        """Return whether the pod is no reason for the slot's node to be on, wherever else it could run."""
+        return is_ignored(pod, self.group_of(slot)) or self.following.follows(pod, slot)
 
     def needs_of(self, pod: PodSummary) -> Needs:
         """Return the needs of a pending pod, including those of its volumes and, if they can be read, its devices."""
@@ -199,13 +212,18 @@ def read_cluster_view(client: Client, namespace: str | None, *, needs_devices: b
     """List all objects from the API server. `namespace` is the pools' namespace, or None for all namespaces.
 
     The DRA kinds are left out if they are not served, or if they are denied and `needs_devices` is False.
+    The `APP_KINDS` are left out if they are denied, or if the operator has recorded no app on any slot.
 
     Raises:
         ApiError: A request failed.
     """
+    objects: dict[type[KubeObject], Sequence[Any]]
     objects = {kind: client.list(kind, namespace if kind in POOL_KINDS else None).items for kind in VIEW_KINDS}
     with suppress(KindNotServedError) if needs_devices else suppress(KindNotServedError, ForbiddenError):
         objects |= {kind: client.list(kind).items for kind in DEVICE_KINDS}
+    if any(FollowingApps.annotation in slot.metadata.annotations for slot in objects[Node]):
+        with suppress(ForbiddenError):
+            objects |= {kind: client.list(kind).items for kind in APP_KINDS}
     return ClusterView(objects)
 
 

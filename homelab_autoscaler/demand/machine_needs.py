@@ -14,6 +14,7 @@ from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.boot.record import DevicePower, State
 from homelab_autoscaler.slot.ignored_pods import is_ignored
 from homelab_autoscaler.slot.machine_addresses import hosts_of, hosts_of_node, without_domain
+from homelab_autoscaler.slot.slot_names import SlotNames
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -86,32 +87,28 @@ class MachineNeeds:
         self._view, self._trigger, self._awaits_boot, self._may_fit = view, trigger, awaits_boot, may_fit
         self._by_host: dict[str, list[Node]] = defaultdict(list)
         self._by_node_host: dict[str, list[Node]] = defaultdict(list)
-        self._by_name: dict[str, list[Node]] = defaultdict(list)
+        self._names = SlotNames(view.all(Node))
         for slot in view.all(Node):
             for host in hosts_of(slot):
                 self._by_host[host].append(slot)
             for host in hosts_of_node(node) if (node := view.node_of(slot)) else ():
                 self._by_node_host[without_domain(host)].append(slot)
-            for name in (slot.name, key_of(slot)):
-                self._by_name[name].append(slot)
 
     def of_pod(self, pod: PodSummary) -> list[MachineNeed]:
-        """Return the machines that the pod names or mounts, whatever state the pod is in."""
+        """Return the machines that the pod names or mounts and does not follow, whatever state the pod is in."""
         servers = sorted(self._view.storage.servers_of(pod))
         mounted = {key_of(slot): slot for server in servers for slot in self._find_servers(pod, server)}
-        named = {key_of(slot): slot for name in named_slots(pod) if (slot := self._find_slot(pod, name))}
+        named = {key_of(slot): slot for name in named_slots(pod) if (slot := self._names.find(name, pod.namespace))}
         return [
             MachineNeed(pod, slot, key in mounted, key in named, self._why_no_wake(pod, slot, is_named=key in named))
             for key, slot in (named | mounted).items()
+            if not self._view.following.follows(pod, slot)
         ]
 
     def describe_unknown(self, pod: PodSummary) -> str:
         """Return an error for the first entry of the pod's annotation that does not name exactly one slot, or ""."""
-        name = next((name for name in named_slots(pod) if self._find_slot(pod, name) is None), None)
-        problem = "does not exist. Use a name that `homelab-autoscaler status` lists"
-        if name in self._by_name:
-            problem = f"exists in several namespaces. Write NAMESPACE/{name}"
-        return f'annotation {names.ANNOTATION_NEEDS_MACHINES}: slot "{name}" {problem}' if name else ""
+        name = next((name for name in named_slots(pod) if self._names.find(name, pod.namespace) is None), None)
+        return self._names.describe_unknown(names.ANNOTATION_NEEDS_MACHINES, name) if name else ""
 
     def unknown(self) -> Iterator[tuple[PodSummary, str]]:
         """Yield the unfinished pods for which `describe_unknown` has an error, with the error."""
@@ -123,7 +120,9 @@ class MachineNeeds:
         if pod.ended:
             return False
         if pod.state.node_name:
-            return not self.is_presumed_off(pod.state.node_name) or self._may_be_mounted_without_heartbeat(need)
+            if need.is_from_volume:
+                return self._may_node_hold_mount(pod)
+            return not self.is_presumed_off(pod.state.node_name)
         if pod.deleting or pod.state.is_gated:
             return False
         # The pod is not scheduled before its volume exists, and the CSI driver needs the server to create it.
@@ -160,38 +159,50 @@ class MachineNeeds:
         if any(claim.wants_machine and not claim.is_starting_up for claim in self._view.claims_of(slot)):
             return []
         pods = (pod for pod in self._view.pods_on(node.name) if has_no_replacement(pod) and not pod.ended)
-        waking = (pod for pod in pods if not (is_ignored(pod, group) or self._trigger.why_restricted(pod)))
+        waking = (pod for pod in pods if not (self._view.is_ignored(pod, slot) or self._trigger.why_restricted(pod)))
         return [MachineNeed(pod, slot, is_from_volume=False, is_named=False, why_no_wake="") for pod in waking]
 
     def mounts(self, slot: Node) -> list[PodSummary]:
         """Return the pods that may have a share of the machine mounted now."""
         return [need.pod for need in self.of_slot(slot) if need.may_be_mounted and self.is_current(need)]
 
+    def following_pods(self, slot: Node) -> list[PodSummary]:
+        """Return the pods that follow the machine and may have mounted it, even through a `hostPath`.
+
+        A deleted pod ends before the kubelet unmounts its volumes, so it counts until it is gone.
+        """
+        following = self._view.following
+        pods = self._view.all(PodSummary) if following.followers_of(slot) else ()
+        bound = (pod for pod in pods if pod.state.node_name and following.follows(pod, slot))
+        return [pod for pod in bound if (pod.deleting or not pod.ended) and self._may_node_hold_mount(pod)]
+
     def blocking_pods(self, slot: Node) -> list[BlockingPod]:
         """Return the pods that keep the machine on now, oldest first."""
         return [self._describe(need) for need in self.of_slot(slot) if need.keeps_on and self.is_current(need)]
 
-    def fix_for_silent_node(self, pod: PodSummary) -> str:
-        """Return how a user can end the pod's mounts if its node has no heartbeat, or "" if it has one."""
+    def fix_for(self, pod: PodSummary, slot: Node) -> str:
+        """Return how a user can keep the pod from needing the machine, as an imperative, or "" for normal work."""
         node = self._view.node_named(pod.state.node_name)
         if node is None or not node.status_unknown:
-            return ""
+            return "" if named_slots(pod) else self._view.following.advice_for(pod, slot)
         taint = f"run `kubectl taint node {node.name} {_OUT_OF_SERVICE}:NoExecute`"
         return f"bring its node {node.name} back. If you have checked that the node is off, you can instead {taint}"
 
-    def _may_be_mounted_without_heartbeat(self, need: MachineNeed) -> bool:
-        """Return whether the node may only be hung. Containers keep running when a kubelet hangs."""
-        node = self._view.node_named(need.pod.state.node_name)
+    def _may_node_hold_mount(self, pod: PodSummary) -> bool:
+        """Return whether the pod's node is on, or may only be hung. Containers keep running when a kubelet hangs."""
+        if not self.is_presumed_off(pod.state.node_name):
+            return True
+        node = self._view.node_named(pod.state.node_name)
         # After a successful shutdown Job, the operator deletes the Node or sets its Suspended condition.
         if node is None or is_suspended(node) or _is_out_of_service(node):
             return False
         if any(Boot.read(slot).device is DevicePower.OFF for slot in self._view.slots_for_node(node.name)):
             return False
-        return need.is_from_volume and need.pod.state.has_kubelet_status
+        return pod.state.has_kubelet_status
 
     def _describe(self, need: MachineNeed) -> BlockingPod:
         reason = "uses a share of the machine" if need.is_from_volume else "names the machine in needs-machines"
-        return BlockingPod(need.pod, reason, self.fix_for_silent_node(need.pod))
+        return BlockingPod(need.pod, reason, self.fix_for(need.pod, need.slot))
 
     @cached_property
     def _pods(self) -> list[PodSummary]:
@@ -210,10 +221,6 @@ class MachineNeeds:
         nodes = self._by_node_host.get(without_domain(host), ())
         others = (slot for slot in nodes if slot.spec.kubernetes_node_name != pod.state.node_name)
         return [*self._by_host.get(host, ()), *others]
-
-    def _find_slot(self, pod: PodSummary, name: str) -> Node | None:
-        slots = self._by_name.get(f"{pod.namespace}/{name}") or self._by_name.get(name, [])
-        return slots[0] if len(slots) == 1 else None
 
     def _why_no_wake(self, pod: PodSummary, slot: Node, *, is_named: bool) -> str:  # noqa: PLR0911 - one for each reason
         group, needed_node = self._view.group_of(slot), slot.spec.kubernetes_node_name

@@ -60,6 +60,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 
 _IGNORED: Final = Rejection(RejectionCause.IGNORED, "is in a pool that ignores the pod")
+_FOLLOWS: Final = Rejection(RejectionCause.FOLLOWED, "is the machine that the pod's app follows")
 _LEFT_BEHIND: Final = Rejection(
     RejectionCause.BACKOFF, "was forced off although this workload tolerates its drain. Set it to on to wake it"
 )
@@ -393,6 +394,8 @@ class WakePlanner:
         reasons = ((name, backoff_rejection(record, pod, self._now)) for name, record in self._backed_off.items())
         ignoring = (slot for group in self._pools if is_ignored(pod, group) for slot in self._view.slots_of(group))
         excluded = {name: why for name, why in reasons if why} | {self._name(slot): _IGNORED for slot in ignoring}
+        if followed := self._view.following.followed_by(pod):
+            excluded[self._name(followed)] = _FOLLOWS
         if describe_drain_toleration(pod.needs.tolerations):
             excluded |= {
                 self._name(slot): _LEFT_BEHIND

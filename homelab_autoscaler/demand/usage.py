@@ -21,7 +21,7 @@ from homelab_autoscaler.demand.pod_fit.moves import Destinations
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.phase import is_being_scaled_down, unusable_reason
 from homelab_autoscaler.slot.empty_dirs import describe_data
-from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
+from homelab_autoscaler.slot.ignored_pods import is_instance_manager
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.selectors import label_term, matches
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
@@ -157,7 +157,7 @@ class Usage:
 
     def _is_replaced(self, slot: Node, pod: PodSummary) -> bool:
         """Return whether the pod gets a replacement, and is evicted only if that fits on another node."""
-        is_expendable = is_ignored(pod, self.view.group_of(slot)) or pod.state.priority < self._priority_cutoff
+        is_expendable = self.view.is_ignored(pod, slot) or pod.state.priority < self._priority_cutoff
         return not (is_expendable or self._is_on_only_for_rollout(slot)) and _check_replacement(pod) is None
 
     def _is_on_only_for_rollout(self, slot: Node) -> bool:
@@ -201,7 +201,7 @@ class Usage:
         if is_instance_manager(pod):
             yield _Eviction.ALWAYS  # Only a drain can find out whether Longhorn removes its budget.
         yield _check_budgets(pod, budgets, evictions)
-        if is_ignored(pod, self.view.group_of(slot)):
+        if self.view.is_ignored(pod, slot):
             if budgets:  # The drain leaves an ignored pod alone if it comes back, which would bypass the budget.
                 yield _check_return(
                     pod, [entry for entry in releases if entry.is_within_window(pod.state.scheduled_at)], self.now

@@ -7,7 +7,6 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from homelab_api import names
 from homelab_api.control_plane import control_plane_marker
 from homelab_api.core import Pod
 from homelab_api.core.batch import JobStatus
@@ -18,12 +17,12 @@ from homelab_autoscaler.demand.cluster import read_cluster_view
 from homelab_autoscaler.demand.machine_needs import MachineNeeds
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.doctor.pool import slow_boot_advice
-from homelab_autoscaler.install.roles import MANAGER
 from homelab_autoscaler.lifecycle.drain.eviction import find_pods_with_data, needs_eviction
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, NotFoundError
 from homelab_autoscaler.slot.depends_on import HostRecord, find_dependents
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.power_test import is_under_test
+from homelab_autoscaler.util.manager_labels import is_manager
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -89,8 +88,10 @@ def _power_off_blockers(client: Client, slot: Node) -> Iterator[str]:
         if slots[name].status.power_state is PowerState.ON:
             yield f"{name} depends on it and is on. Run `homelab-autoscaler off {name}` first"
     with suppress(ForbiddenError):  # The operator checks the mounts in any case.
-        for pod in MachineNeeds(read_cluster_view(client, slot.namespace), Trigger()).mounts(slot):
-            yield f"pod {pod.key} mounts its share. Stop the pod, or wait until it ends"
+        needs = MachineNeeds(read_cluster_view(client, slot.namespace), Trigger())
+        for pod in needs.mounts(slot):
+            fix = needs.fix_for(pod, slot)
+            yield f"pod {pod.key} mounts its share. Stop the pod, or wait until it ends{fix and f'. Or, {fix}'}"
 
 
 def _slots_under_test(client: Client, slot: Node) -> list[str]:
@@ -110,7 +111,7 @@ def _node_blockers(client: Client, node: CoreNode, group: Group | None) -> Itera
     for pod in filter(needs_eviction, client.list(Pod, field_selector=f"spec.nodeName={node.name}").items):
         if pod.uid in with_data:
             yield f"pod {pod.namespace}/{pod.name} would be evicted, and {with_data[pod.uid]}"
-        if pod.metadata.labels.get("app.kubernetes.io/name") == MANAGER or names.LABEL_MANAGER in pod.metadata.labels:
+        if is_manager(pod.metadata.labels):
             yield f"node {node.name} runs the operator, which is needed to power it on again. Move the operator first"
         try:
             client.evict(pod, dry_run=True)

@@ -9,6 +9,7 @@ from homelab_api.core.apps import Deployment
 from homelab_autoscaler.install.permissions import WEBHOOK_CONFIGURATION
 from homelab_autoscaler.install.roles import MANAGER
 from homelab_autoscaler.runtime import Client, ForbiddenError, NotFoundError
+from homelab_autoscaler.util.manager_labels import is_manager
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -34,14 +35,28 @@ def find_operator_namespace(client: Client) -> str | None:
     return next((service["namespace"] for service in services if service), names.DEFAULT_NAMESPACE)
 
 
-def operator_flag_values(client: Client, operator_namespace: str | None, flag: str) -> Iterator[str]:
-    """Yield the values of a flag, such as `--namespace`, in the operator's Deployment. Raises ForbiddenError."""
+def operator_arguments(client: Client, operator_namespace: str | None) -> Iterator[str]:
+    """Yield the arguments in the operator's Deployment, or nothing if there is none. Raises ForbiddenError."""
     for deployment in client.list(Deployment, operator_namespace).items:
         template = deployment.spec.template
-        labels = template.metadata.labels
-        if labels.get("app.kubernetes.io/name") == MANAGER or names.LABEL_MANAGER in labels:
+        if is_manager(template.metadata.labels):
             for container in template.spec.containers:
-                yield from (arg.partition("=")[2] for arg in container.args if arg.startswith(f"{flag}="))
+                yield from container.args
+
+
+def find_operator_deployments(client: Client, operator_namespace: str | None) -> Iterator[Deployment]:
+    """Yield the operator's Deployment, whatever its name is. Raises ForbiddenError."""
+    for deployment in client.list(Deployment, operator_namespace).items:
+        labels = deployment.spec.template.metadata.labels
+        if labels.get("app.kubernetes.io/name") == MANAGER or names.LABEL_MANAGER in labels:
+            yield deployment
+
+
+def operator_flag_values(client: Client, operator_namespace: str | None, flag: str) -> Iterator[str]:
+    """Yield the values of a flag, such as `--namespace`, in the operator's Deployment. Raises ForbiddenError."""
+    for deployment in find_operator_deployments(client, operator_namespace):
+        for container in deployment.spec.template.spec.containers:
+            yield from (arg.partition("=")[2] for arg in container.args if arg.startswith(f"{flag}="))
 
 
 def find_operator_nodes(client: Client) -> set[str]:

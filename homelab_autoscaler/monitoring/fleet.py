@@ -21,6 +21,7 @@ from homelab_autoscaler.monitoring.energy import energy_families
 from homelab_autoscaler.phase.history import last_running_at
 from homelab_autoscaler.schedule.backend.capi.cluster import CLUSTER_PROBLEM_REASONS
 from homelab_autoscaler.slot.activity_record import ActivityRecord
+from homelab_autoscaler.slot.following_apps import FollowingApps
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 from homelab_autoscaler.views.demand import idle_report, wake_on_demand_report
@@ -147,6 +148,16 @@ def _state_metrics(slots: Sequence[LabeledSlot]) -> Iterator[Metric]:
             for slot_labels, slot in slots
             for condition in slot.status.conditions
             if condition.type == SlotCondition.OBSERVED and condition.reason in set(KnownPower)
+        ),
+    )
+    yield _gauge(
+        "slot_apps_wanted",
+        "For each machine that an app follows: 1 while the apps should run, and 0 while they should be stopped",
+        ("group", "slot"),
+        (
+            (slot_labels, int(not record.are_stopped))
+            for slot_labels, slot in slots
+            if (record := FollowingApps.read(slot)).count
         ),
     )
     yield _gauge(

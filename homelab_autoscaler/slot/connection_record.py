@@ -98,6 +98,8 @@ class ConnectionRecord(RecordWithDefaults):
     """The latest request."""
     ignored: tuple[IgnoredConnection, ...] = ()
     """The connections that are ignored now. Each is removed six minutes after its last attempt."""
+    app_mounts: tuple[Connection, ...] = ()
+    """The mounts of apps that follow the machine. They are ignored too, until six minutes after their last attempt."""
     boot_id: Text | None = None
     """The last boot after which the watcher took the machine's address."""
     since: Time | None = None

@@ -29,6 +29,7 @@ IGNORED_PERSON: Final = "A person behind an ignored address and port cannot wake
 IGNORED_FIX: Final = "Replace a permanent mount with an automount, or let a monitor check another port."
 LISTED: Final = "IgnoreClients"
 _NEXT_TIME: Final = "IgnoredNextTime"
+_FOLLOWING_APP: Final = "FollowingApp"
 _UNTIL_QUIET: Final = "That ends after six minutes without an attempt."
 _EXPLANATIONS: Final = {
     IgnoreCause.REPEATED: (
@@ -39,6 +40,7 @@ _EXPLANATIONS: Final = {
         "is ignored, because it connected within six minutes after the machine went off without a command from the "
         f"operator. {_UNTIL_QUIET}"
     ),
+    _FOLLOWING_APP: f"is ignored, because an app that follows the machine has this mount. {_UNTIL_QUIET}",
     _NEXT_TIME: "connected within six minutes of the last power-off. It will be ignored if it does so after the next.",
     LISTED: "is ignored on all ports, because it is in spec.wakeOnConnection.ignoreClients.",
 }
@@ -62,7 +64,7 @@ def describe_ports(slot: Node) -> str:
 
 
 def find_obstacle(snapshot: SlotSnapshot, settings: Settings) -> Veto | ActiveFreeze | None:
-    """Return what would overrule a connection now, or forbid its startup."""
+    """Return what would overrule a connection or a scheduled task now, or forbid its startup."""
     state = SourceState()
     state.schedules = SlotSchedules(ScheduleStateCache())
     on_battery = snapshot.power_cut and Veto(Reason.UPS_SHED, snapshot.power_cut.message)
@@ -96,6 +98,7 @@ def connection_report(snapshot: SlotSnapshot, settings: Settings) -> ConnectionR
 def _detected_clients(slot: Node) -> Iterator[IgnoredClient]:
     record, target = ConnectionRecord.read(slot), build_target(slot)
     causes: dict[Connection, str] = {entry.connection: entry.cause for entry in record.ignored}
+    causes |= dict.fromkeys(record.app_mounts, _FOLLOWING_APP)
     if record.boot_id != Boot.read(slot).id:  # The machine has booted since these echoes.
         causes = dict.fromkeys(record.echoes, _NEXT_TIME) | causes
     for connection, cause in causes.items():

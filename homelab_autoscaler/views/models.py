@@ -316,7 +316,7 @@ class IgnoredClient(JsonView):
     port: int | None
     """Null for all ports."""
     cause: str
-    """Repeated, NotPoweredOff, IgnoreClients, or IgnoredNextTime if it reconnects soon after the next power-off."""
+    """Repeated, NotPoweredOff, FollowingApp, IgnoreClients, or IgnoredNextTime if it reconnects after a power-off."""
     text: str
     """All of this in words."""
 
@@ -361,6 +361,10 @@ class Explanation(JsonView):
     """When that boot began."""
     wake_on_connection: ConnectionReport | None = None
     """Null unless the slot has `spec.wakeOnConnection`."""
+    apps: tuple[Line, ...] = ()
+    """The workloads that follow the machine or mount it. Only the `explain` command lists them."""
+    timetable: tuple[Line, ...] = ()
+    """A standalone machine's own scheduled tasks. The title is the kind of line, such as `Next` or `Missed`."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,5 +1,6 @@
 """The `explain` command, which shows why a machine is on or off and what happens next."""
 
+from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated
 
@@ -32,6 +33,8 @@ from homelab_autoscaler.lifecycle.observation.snapshot_readers import UncachedSn
 from homelab_autoscaler.runtime import ForbiddenError
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
+from homelab_autoscaler.slot.following_apps import FollowingApps
+from homelab_autoscaler.views.apps import app_lines
 from homelab_autoscaler.views.base import to_json
 from homelab_autoscaler.views.explain.capi import explain_capi_machine
 from homelab_autoscaler.views.explain.pod import PodExplanation, explain_pod, explain_pod_partly
@@ -130,7 +133,11 @@ def _explain_machine(cluster: Cluster, name: str) -> Explanation:
     schedule_text = slot_schedules.describe(snapshot.slot, snapshot.schedules, snapshot.now)
     closed_schedule = slot_schedules.find_closed(snapshot.slot, snapshot.schedules, snapshot.now)
     others = (read(slot) for slot in slots if slot.group == target.group and slot.name != target.name)
-    return explain_slot(snapshot, settings, commands, schedule_text, closed_schedule, others=filter(None, others))
+    explained = explain_slot(snapshot, settings, commands, schedule_text, closed_schedule, others=filter(None, others))
+    if target.spec.probe or FollowingApps.read(target).count:
+        with suppress(ForbiddenError):  # The operator also names the first pods that keep the machine on.
+            return replace(explained, apps=app_lines(read_cluster_view(client, target.namespace), target))
+    return explained
 
 
 def _explain_pod(cluster: Cluster, reference: str) -> PodExplanation:
@@ -170,7 +177,9 @@ def format_explanation(explanation: Explanation | PodExplanation, now: datetime,
             "What delays the power-off": [f"{line.title}: {line.text}" for line in explanation.power_off_delays],
             **sections,
             "Last woken": [format_deadline(Deadline(woken_at, f"by {explanation.woken_by}"), now)] if woken_at else [],
+            "Apps": [f"{line.title}: {line.text}" for line in explanation.apps],
             "Wake on connection": _connection_lines(explanation.wake_on_connection),
+            "Scheduled tasks": [f"{line.title}: {line.text}" for line in explanation.timetable],
             "What happens next": [explanation.next, *(format_deadline(entry, now) for entry in explanation.deadlines)],
             "What you can do": actions,
             "Details": [f"{line.title + ':':{width}}  {line.text}" for line in explanation.details if verbose],

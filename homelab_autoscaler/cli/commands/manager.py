@@ -179,6 +179,14 @@ def manager(
             "--wake-on-connection",
         ),
     ] = False,
+    following_apps: Annotated[
+        bool,
+        _advanced(
+            None,
+            "Scale the workloads that follow a machine. Helm value: `followingApps.enabled`.",
+            "--following-apps",
+        ),
+    ] = False,
     notify_url_file: Annotated[str, _advanced("FILE", "Post notifications to the URL in this file.")] = "",
     notify_format: Annotated[
         NotificationFormat, _advanced(None, "The format that the receiver expects.")
@@ -243,6 +251,7 @@ def manager(
                 allow_control_plane=allow_control_plane,
                 wake_trigger=Trigger(tuple(wake_namespace or ()), wake_priority_cutoff),
                 has_watcher=wake_on_connection,
+                following_apps=following_apps,
                 cluster_api=cluster_api,
                 workload_clusters=workload_clusters,
                 prometheus_servers=parse_prometheus_servers(prometheus_server or ()),

@@ -3,6 +3,7 @@
 from typing import TYPE_CHECKING, override
 
 from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.apps.app import app_of_pod
 from homelab_autoscaler.demand.machine_needs import MachineNeeds
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.lifecycle.guards.base import Mount, Mounts
@@ -27,7 +28,7 @@ class WatchedMounts(Mounts):
         """Read the pods from the cache or from the API server."""
         if (needs := self._read_needs(slot, uncached=uncached)) is None:
             return None
-        return [Mount(pod.key, needs.fix_for_silent_node(pod)) for pod in needs.mounts(slot)]
+        return [Mount(pod.key, needs.fix_for(pod, slot)) for pod in needs.mounts(slot)]
 
     @override
     def nodes(self, slot: Node, /) -> Sequence[str]:
@@ -40,6 +41,17 @@ class WatchedMounts(Mounts):
             return sorted({pod.state.node_name for pod in needs.mounts(slot)}) if needs else []
         known = self._nodes.get(slot.uid) if self._workloads.find_failure() is None else None
         return sorted(self._workloads.node_names() if known is None else known)
+
+    @override
+    def running_apps(self, slot: Node, /, *, uncached: bool) -> Sequence[str]:
+        """Read the apps from the cache. While the pods are unknown, every app may have some."""
+        followers = self._workloads.following().followers_of(slot)
+        if not followers:
+            return []
+        view = self._workloads.uncached_view() if uncached else self._workloads.view()
+        pods = MachineNeeds(view, Trigger()).following_pods(slot) if view else []
+        with_pods = set(map(app_of_pod, pods))
+        return [str(app.key) for app in followers if view is None or app.spec.replicas or app.key in with_pods]
 
     def remember(self, view: ClusterView, needs: MachineNeeds) -> None:
         """Remember each node with a mount until it is off, because its drain removes the pods earlier."""

@@ -4,6 +4,9 @@ import threading
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from homelab_api.core import CoreNode, PersistentVolume, PersistentVolumeClaim
+from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.apps.app import APP_KINDS
+from homelab_autoscaler.apps.following import Following
 from homelab_autoscaler.demand.cluster import POOL_KINDS, VIEW_KINDS, WORKLOAD_KINDS, ClusterView
 from homelab_autoscaler.demand.machine_needs import may_need_machine
 from homelab_autoscaler.demand.pod_fit.device_summaries import DEVICE_KINDS, SliceSummary
@@ -47,11 +50,13 @@ class Workloads:
 
     Args:
         retry_seconds: The minimum time between two starts of a kind's watch.
+        has_apps: The manager's cache has the `APP_KINDS`.
     """
 
-    def __init__(self, manager: Manager, retry_seconds: float) -> None:
+    def __init__(self, manager: Manager, retry_seconds: float, *, has_apps: bool = False) -> None:
         self._client, self._cache, self._clock = manager.client, manager.cache, manager.clock
         self._retry_seconds = retry_seconds
+        self._app_kinds = APP_KINDS if has_apps else ()
         self._lock = threading.Lock()
         self._watches: dict[type[KubeObject], _Watch] = {}
         self._users: dict[str, Sequence[type[KubeObject]]] = {}
@@ -112,7 +117,8 @@ class Workloads:
         watches = self._usable_watches()
         if not watches or not all(watch.is_current for watch in watches.values()):
             return None
-        objects = {kind: (watches.get(kind) or self._cache.lister(kind)).list() for kind in {*VIEW_KINDS, *watches}}
+        kinds = {*VIEW_KINDS, *watches, *self._app_kinds}
+        objects = {kind: (watches.get(kind) or self._cache.lister(kind)).list() for kind in kinds}
         # A watch that has just been discarded may have returned only some of its objects.
         return ClusterView(objects) if all(watch.is_current for watch in watches.values()) else None
 
@@ -170,6 +176,11 @@ class Workloads:
             listed = self._listed = now, objects
         cached: tuple[type[KubeObject], ...] = (*POOL_KINDS, CoreNode)
         return ClusterView({kind: self._cache.lister(kind).list() for kind in cached}).replacing(listed[1])
+
+    def following(self) -> Following:
+        """Return the apps that follow a machine. This needs no watch of pods."""
+        apps = [app for kind in self._app_kinds for app in self._cache.lister(kind).list()]
+        return Following(apps, self._cache.lister(Node).list() if apps else ())
 
     def node_names(self) -> list[str]:
         """Return the names of all Nodes. This needs no watch of workloads."""

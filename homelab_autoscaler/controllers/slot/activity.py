@@ -11,12 +11,13 @@ from homelab_autoscaler.demand.idle_claims import AWAITS_ACTIVITY_CHECK, release
 from homelab_autoscaler.lifecycle.drain.policy import current_drain_start
 from homelab_autoscaler.lifecycle.jobs.client import has_check_container, job_timeout_start
 from homelab_autoscaler.lifecycle.jobs.command import PROBE_TIMEOUT_SECONDS, build_activity_check_command, has_counters
-from homelab_autoscaler.lifecycle.rules import activity, holds, silence
+from homelab_autoscaler.lifecycle.rules import activity, holds, responder, silence
 from homelab_autoscaler.lifecycle.step import CONTINUE, StepResult
 from homelab_autoscaler.power.result import USE_ANSWERS, Activity, PowerResult
 from homelab_autoscaler.runtime import ConflictError, patch_metadata
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.boot.record import State
+from homelab_autoscaler.slot.following_apps import FollowingApps
 from homelab_autoscaler.slot.power_test import is_under_test
 from homelab_autoscaler.slot.timetable_record import TimetableRecord
 from homelab_autoscaler.timetable.requests import recent_run
@@ -33,8 +34,6 @@ if TYPE_CHECKING:
 _WAIT_REASONS: Final = frozenset({activity.CHECKING.reason, activity.IN_USE, activity.UNKNOWN})
 _SHORT_INTERVAL_SECONDS: Final = 60
 _URGENT_INTERVAL_SECONDS: Final = 20
-_MEASURING_SECONDS: Final = 120
-"""`MIN_WINDOW` of the check's script."""
 _TIMETABLE_INTERVAL: Final = timedelta(hours=1)
 """Each login can restart a machine's own sleep timer, so this is longer than such timers usually are."""
 _JOB_LIMIT: Final = timedelta(seconds=2 * PROBE_TIMEOUT_SECONDS)
@@ -78,9 +77,14 @@ def _baseline_interval(snapshot: SlotSnapshot, settings: Settings) -> timedelta 
     """Return how often the installed check of a standalone machine runs although no answer is awaited, or None.
 
     During the idle timeout, it saves its counters, so that new work does not hide in a long average. At other times,
-    it only reports the timetable, because the machine can go down without a last check.
+    it only reports the timetable, because the machine can go down without a last check. After following apps have
+    stopped, any machine's check runs once, so that the next one does not see their shutdown.
     """
     claim = snapshot.owning_claim
+    if snapshot.is_running and FollowingApps.read(snapshot.slot).awaits_baseline:
+        return activity.SAMPLE_INTERVAL
+    if responder.needs_check(snapshot) and not snapshot.is_reclaimed:
+        return activity.SAMPLE_INTERVAL
     if not snapshot.is_running or snapshot.is_reclaimed or not has_counters(snapshot.slot):
         return None
     is_held = holds.kept_until(snapshot) or holds.grace_until(snapshot) or recent_run(snapshot, settings)
@@ -137,7 +141,7 @@ def _job_name(slot: Node) -> str:
 def _next_check_at(snapshot: SlotSnapshot, settings: Settings) -> datetime:
     record, seconds = snapshot.activity, activity.check_interval(snapshot.slot, settings)
     if record.answer is Activity.MEASURING:
-        seconds = min(seconds, _MEASURING_SECONDS)
+        seconds = min(seconds, activity.MEASURING_TIME.total_seconds())
     # Without a kubelet, only the check shows that the user has shut the machine down, and a wake waits for that.
     if is_under_test(snapshot.slot) or (record.heartbeat_lost and record.answer in USE_ANSWERS):
         seconds = min(seconds, _SHORT_INTERVAL_SECONDS)
@@ -214,6 +218,8 @@ def _store(
 ) -> None:
     """Write the record and the timetable of `result` in one patch, so that an idle answer never precedes its tasks."""
     changes = record.changes_or_removal(snapshot.slot)
+    if result is not None:
+        changes |= responder.changes_for_result(snapshot, result)
     if result is not None and has_counters(snapshot.slot):
         changes |= TimetableRecord.read(snapshot.slot).with_result(result).changes_or_removal(snapshot.slot)
     shutdown = snapshot.shutdown_progress

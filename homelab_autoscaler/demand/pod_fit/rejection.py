@@ -25,6 +25,7 @@ class RejectionCause(Enum):
     TOPOLOGY_SPREAD = auto()
     ANNOTATION = auto()
     IGNORED = auto()
+    FOLLOWED = auto()
     PINNED_ONLY = auto()
     MAX_SIZE = auto()
     NO_WAKE_ON_DEMAND = auto()

@@ -113,6 +113,10 @@ class Mounts:
         """Return the names of the nodes that may have mounted a share since their boot."""
         return ()
 
+    def running_apps(self, _slot: Node, /, *, uncached: bool) -> Sequence[str]:  # noqa: ARG002
+        """Return the apps that follow the machine and have replicas, or may have pods. `pods` leaves those out."""
+        return ()
+
 
 class OperatorState(SourceState):
     """What guards need to know beyond the slot's snapshot.

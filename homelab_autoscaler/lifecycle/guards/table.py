@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.lifecycle.guards import common, shutdown, startup, use
+from homelab_autoscaler.lifecycle.guards import apps, common, shutdown, startup, use
 from homelab_autoscaler.lifecycle.guards.base import Effect
 from homelab_autoscaler.lifecycle.rules import left_on
 from homelab_autoscaler.lifecycle.rules.activity import must_pods_leave
@@ -31,12 +31,13 @@ class Result(Enum):
     WAITS = "Waits"
     WAITS_IN_SERVICE = "Waits in service"
     WAITS_FOR_ANSWER = "Waits for the answer"
+    WAITS_FOR_APPS = "Stops the apps, and waits"
     LEFT_DRAINED = "Drained, and left on"
     RECLAIMED = "Drained, then reclaimed for its owner"
     IGNORED = "Ignored"
 
 
-UNTOUCHED, FROZEN, CANCELLED, PAUSED, WAITS, IN_SERVICE, FOR_ANSWER, LEFT_DRAINED, RECLAIMED, IGNORED = Result
+UNTOUCHED, FROZEN, CANCELLED, PAUSED, WAITS, IN_SERVICE, FOR_ANSWER, FOR_APPS, LEFT_DRAINED, RECLAIMED, IGNORED = Result
 STARTUP, SHUTDOWN = (Operation.START_NODE,), (Operation.SHUTDOWN_NODE,)
 BOTH = STARTUP + SHUTDOWN
 
@@ -153,6 +154,8 @@ GUARDS: Final = (
           use.in_use, IN_SERVICE, IGNORED),
     Guard("The machine has a check, and has booted within the idle timeout",
           shutdown.boot_grace, IN_SERVICE, IGNORED),
+    Guard("A power-off was cancelled within the idle timeout, after it had stopped the machine's apps",
+          apps.apps_restarted, IN_SERVICE, IGNORED),
     Guard("A pod mounts a share of the machine",
           use.mounted, IN_SERVICE, IGNORED),
     Guard("In a power cut, a node that mounts a share of the machine is being shut down",
@@ -173,10 +176,16 @@ GUARDS: Final = (
 
     Guard("Another process holds the slot's lock",
           common.locked, PAUSED, PAUSED, BOTH, stops_unsuspended_job=False),
+    Guard("The machine has not been off for its `spec.minOffTime`",
+          startup.just_powered_off, operations=STARTUP, stops_unsuspended_job=False),
     Guard("The boot limit of the machine's circuit is reached",
           startup.startup_throttled, operations=STARTUP, stops_unsuspended_job=False),
     Guard("Another Job has just used the power device",
           common.device_cooling_down, PAUSED, PAUSED, BOTH, stops_unsuspended_job=False, is_internal=True),
+    Guard("An app that [follows the machine](following-apps.md) is running, or has only just stopped",
+          apps.apps_running, FOR_APPS, IGNORED),
+    Guard("In a power cut, such an app is running, and `ups.drainTimeout` has not passed",
+          apps.apps_running_in_power_cut, IGNORED, FOR_APPS),
     Guard("The activity check has no recent answer",
           use.unchecked, FOR_ANSWER, IGNORED, is_internal=True),
     Guard("The kubelet has sent no heartbeat in the last seconds",
@@ -205,7 +214,7 @@ def _find_effect(result: Result, inputs: GuardInput) -> Effect:
         return Effect.DELAY  # The Job has to go first.
     if result in {LEFT_DRAINED, RECLAIMED}:
         return Effect.DRAIN_AND_LEAVE if result is LEFT_DRAINED else Effect.DRAIN_AND_RECLAIM
-    has_begun = result is FOR_ANSWER and can_reuse_sequence(snapshot)
+    has_begun = result in {FOR_ANSWER, FOR_APPS} and can_reuse_sequence(snapshot)
     return Effect.DRAIN_AND_WAIT if must_drain or has_begun else Effect.DELAY
 
 

@@ -42,6 +42,8 @@ from homelab_autoscaler.power.request import (
 )
 from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.boot import Boot
+from homelab_autoscaler.slot.following_apps import FollowingApps
+from homelab_autoscaler.slot.ssh_ports import probed_ssh_ports
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Sequence
@@ -113,6 +115,8 @@ def build_power_command(slot: Node, action: PowerAction, image: str, *, keep_rel
     if action is PowerAction.ON:
         ports = tuple(port for step in driver_steps(spec.power, PowerAction.OFF) if (port := step.machine_port))
         request = replace(request, machine_ports=ports, keep_relay_on=keep_relay_on)
+    else:
+        request = replace(request, is_ssh_probed=bool(probed_ssh_ports(slot)))
     if isinstance(action_spec, PowerOn):
         return PowerCommand(pod, request, after=action_spec.after, lan=lan_of_steps(request.steps))
     return PowerCommand(pod, request, before=action_spec.before if action_spec else None)
@@ -177,6 +181,7 @@ def check_request(slot: Node) -> CheckRequest | None:
         uses_counters=has_counters(slot) or None,
         shutdown=tuple(step for step in shutdown if step.driver == steps[0].driver),
         script_secrets=tuple(volume.secret_name for volume in volumes if volume.secret_name),
+        ignored_clients=FollowingApps.read(slot).node_addresses,
     )
 
 

@@ -45,6 +45,8 @@ CHECKING: Final = new_condition(SlotCondition.WAITING, True, "CheckingActivity",
 MEASURING: Final = new_condition(SlotCondition.WAITING, True, CHECKING.reason, MEASURING_TEXT)
 _RECENTLY_USED: Final = "it was recently in use, so it stays on until a second check in a row finds it idle"
 MAX_ANSWER_AGE: Final = timedelta(minutes=5)
+MEASURING_TIME: Final = timedelta(minutes=2)
+"""`MIN_WINDOW` of the check's script."""
 SAMPLE_INTERVAL: Final = timedelta(minutes=5)
 """Well below `MAX_WINDOW` of the check's script, so that each check finds a baseline for its counters."""
 
@@ -151,12 +153,12 @@ def current_check(snapshot: SlotSnapshot) -> CheckRequest | None:
 
 
 def build_shutdown_command(snapshot: SlotSnapshot, image: str) -> PowerCommand:
-    """Return the slot's power-off command, with its check."""
+    """Return the slot's power-off command, with its check. That ignores no client, because the apps are gone."""
     command = build_power_command(snapshot.slot, PowerAction.OFF, image)
     if command.request is not None:
         command = replace(command, request=replace(command.request, overrides_use=snapshot.is_forced_off))
     check = current_check(snapshot)
-    return with_activity_check(command, check, image) if check else command
+    return with_activity_check(command, replace(check, ignored_clients=()), image) if check else command
 
 
 def _skips_counters(slot: Node, now: datetime) -> bool:

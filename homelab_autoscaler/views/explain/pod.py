@@ -46,6 +46,7 @@ _FIXES: Final = {
         "nodeTaintsPolicy to Honor"
     ),
     RejectionCause.ANNOTATION: f"Change the annotation {names.ANNOTATION_WAKE_SLOT} or {names.ANNOTATION_WAKE_POOL}",
+    RejectionCause.FOLLOWED: f"Remove the annotation {names.ANNOTATION_FOLLOWS_MACHINE} from the pod's app",
     RejectionCause.IGNORED: "Remove the entry from wakeOnDemand.ignorePods of the Group",
     RejectionCause.PINNED_ONLY: (
         f"Select the node by {names.LABEL_HOSTNAME}, or set the pool's wakeOnDemand.pods to All"

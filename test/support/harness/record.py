@@ -18,6 +18,7 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import JsonObject, KubeObject, ResourceInfo
 from homelab_api.spotschedules.v1alpha1 import PrometheusSpotSchedule, TimeBasedSpotSchedule
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.apps.app import DeploymentApp
 from homelab_autoscaler.runtime import KindNotServedError, SystemClock, TooManyRequestsError
 from homelab_autoscaler.runtime.cache.listwatch import ApiListWatch, Watch
 
@@ -47,6 +48,7 @@ RECORDED_KINDS: dict[tuple[str, str], str] = {
         (CoreNode, "node"),
         (Job, "job"),
         (Pod, "pod"),
+        (DeploymentApp, "app"),
         (Lease, "lease"),
         (RawEvent, "event"),
     )

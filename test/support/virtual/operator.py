@@ -227,6 +227,7 @@ class FakeCache:
     def informer(
         self, kind: type[KubeObject], *, namespace: str | None = None, indexers: Any = None, transform: Any = None
     ) -> FakeInformer:
+        self.of.setdefault(kind, FakeInformer(kind))
         self.of[kind].namespace = namespace or self.of[kind].namespace
         self.of[kind].indexers.update(indexers or {})
         self.of[kind].transform = transform or self.of[kind].transform

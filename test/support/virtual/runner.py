@@ -44,6 +44,7 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.runtime import Client
     from kube_sandbox.apiserver.request import User
+    from kube_sandbox.cluster.timings import Timings
     from virtual.activity import MachineUse
 
     Choice = Callable[[WritePoint], Fault | None] | None
@@ -62,8 +63,10 @@ RESTART_SECONDS = 2.0
 class FaultyCluster(VirtualCluster):
     """A virtual cluster that injects a fault at one write of its first operator."""
 
-    def __init__(self, fault: Fault | None, at: int | WritePoint, *, armed: bool) -> None:
-        super().__init__()
+    def __init__(
+        self, fault: Fault | None, at: int | WritePoint, *, armed: bool, timings: Timings | None = None
+    ) -> None:
+        super().__init__(timings=timings)
         # Disable the power status probe. It runs minutes after an operation, which is after a faulted run has ended.
         self.settings = self.settings.model_copy(update={"probe_after": 0.0})
         self.assembly = replace(self.assembly, prometheus_servers={"default": FakePrometheus(self.clock)})
@@ -151,6 +154,7 @@ class VirtualPool(PoolClient):
         self.prober = cluster.prober
         self.uses = cluster.scripts.use
         self.counters = cluster.scripts.counters
+        self.timetables = cluster.scripts.timetables
         self.power = cluster.power
         self.add_machine = cluster.add_machine
         self.add_standalone_machine = cluster.add_standalone_machine
@@ -287,6 +291,7 @@ class VirtualRunner:
             if scenario.slot.get("wakeOnConnection"):
                 pool.watcher = VirtualWatcher(cluster)
                 add_machine = pool.watcher.add_machine
+            cluster.assembly = replace(cluster.assembly, **scenario.options)
             cluster.start()
             first_injector = cluster.injectors[0]
             first_injector.choose = choose

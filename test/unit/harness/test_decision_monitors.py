@@ -1,6 +1,7 @@
 """The monitors that judge power commands against the ground truth detect violations and accept similar valid runs."""
 
 import pytest
+from harness.monitors.apps import AppsStopFirst
 from harness.monitors.decisions import (
     KeptOnAfterBoot,
     NoCommandWithoutReason,
@@ -593,6 +594,28 @@ def woken():
 )
 def test_idle_release_of_needed_machine_is_detected(history, is_violation):
     assert detects(IdleReleaseSparesNeededPods, history) == is_violation
+
+
+def with_follower():
+    spec = {"replicas": 2, "selector": {"matchLabels": {"a": "b"}}}
+    history = woken().put("app", "sonarr", by="", spec=spec, annotations={names.ANNOTATION_FOLLOWS_MACHINE: "m"})
+    return run_pod(history, labels={"a": "b"}).job("s", "shutdown")
+
+
+def stop_follower(history, count):
+    annotations = {names.ANNOTATION_FOLLOWS_MACHINE: "m", names.ANNOTATION_STOPPED_REPLICAS: count}
+    return history.put("app", "sonarr", spec={"replicas": 0}, annotations=annotations)
+
+
+@cases(
+    violations={
+        "pod remains": stop_follower(with_follower(), "2").unsuspend("s"),
+        "wrong count": stop_follower(with_follower(), "1"),
+    },
+    valid={"pod is gone": stop_follower(with_follower(), "2").delete("pod", "app").unsuspend("s")},
+)
+def test_power_off_under_a_following_app_and_a_lost_count_are_detected(history, is_violation):
+    assert detects(AppsStopFirst, history) == is_violation
 
 
 def wake_for(pods, hostname=None):

@@ -682,10 +682,10 @@ def test_leaked_secret_is_detected_in_objects_requests_and_logs(leak):
 def test_every_monitor_has_violation_scenario():
     shown = {monitor for monitor, _ in VIOLATIONS.values()} | {NoSecretLeaks}
     in_decision_tests = {f"S{number}" for number in (*range(12, 17), 20, *range(22, 26))}
-    in_decision_tests |= {"R6", "U1", "U2", "U3", "W1", "W2", "W3"}
+    in_decision_tests |= {"R6", "U1", "U2", "U3", "W1", "W2", "W3", "W4"}
     assert shown == {monitor for monitor in MONITORS if monitor.guarantee not in in_decision_tests}
     assert {monitor.guarantee for monitor in MONITORS} == {
         f"{letter}{number}"
-        for letter, count in zip("SLHRUW", (25, 5, 4, 6, 3, 3), strict=True)
+        for letter, count in zip("SLHRUW", (25, 5, 4, 6, 3, 4), strict=True)
         for number in range(1, count + 1)
     } - {"S17", "H3"}  # These numbers are unused.

@@ -18,7 +18,7 @@ EVENTS = {
     "last_shutdown_time", "last_startup_time", "last_transition_time", "power_requested_at", "ready_at",
     "recent_activations", "recent_boots", "recent_shutdown_times", "recorded_at", "refused_at", "requested_at",
     "reset_at", "restarted_at", "scaled_down_at", "set_at", "silent_since", "since", "started_at",
-    "volume_wait_started_at", "waiting_since",
+    "volume_wait_started_at", "waiting_since", "cancelled_at", "pods_gone_at", "settled_at",
 }  # fmt: skip
 
 

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from harness.faults.injector import NameNormalizer
     from harness.record import RunRecord
 
-_COMPARED_KINDS = ("slot", "claim", "reclaim", "group", "schedule", "provider", "node", "job")
+_COMPARED_KINDS = ("slot", "claim", "reclaim", "group", "schedule", "provider", "node", "job", "app")
 """Kinds that are compared. Pods follow from their Jobs, and extra Leases and Events are harmless."""
 
 _IGNORED_PATHS = tuple(

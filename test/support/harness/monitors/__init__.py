@@ -8,6 +8,7 @@ docs/design/crash-safety.md.
 
 from typing import TYPE_CHECKING, Final
 
+from harness.monitors.apps import AppsStopFirst
 from harness.monitors.base import Monitor, ReplayState, RunHistory, TargetRead
 from harness.monitors.claims import (
     CompletedWhenOff,
@@ -98,6 +99,7 @@ MONITORS: Final[tuple[type[Monitor], ...]] = (
     IdleReleaseSparesNeededPods,
     WakesOnlyForPod,
     MaintenanceTakesTurns,
+    AppsStopFirst,
 )
 
 

@@ -3,11 +3,11 @@
 from ipaddress import ip_address, ip_network
 from typing import TYPE_CHECKING, Final
 
+from harness.monitors.apps import follows, is_on_ready_node
 from harness.monitors.base import (
     ACTIVE_PHASES,
     Monitor,
     annotations,
-    conditions,
     is_by_operator,
     is_committed,
     is_deleting,
@@ -45,7 +45,7 @@ class IdleReleaseSparesNeededPods(GroundTruthMonitor):
     def check(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         if release_reason(entry) == "Idle" and phase(entry.before) == "ready":
             slot = entry.before["spec"]["slotRef"]["name"]
-            running = (pod for pod in _pods_that_name(slot, state) if _is_on_ready_node(pod, state))
+            running = (pod for pod in _pods_that_name(slot, state) if is_on_ready_node(pod, state))
             for pod in (*filter(_needs_its_machine, _pods_on(slot, state)), *running):
                 yield f"claim {entry.name} was released as idle although pod {pod['metadata']['name']} needs {slot}"
         if not isinstance(entry, ObjectChange) or entry.kind != "pod" or entry.before is None:
@@ -148,7 +148,10 @@ def _pods_on(slot: str, state: ReplayState) -> list[JsonObject]:
 
 
 def _pods_that_name(slot: str, state: ReplayState) -> list[JsonObject]:
-    """Return the unfinished pods that have the machine in their annotation or in an inline NFS volume."""
+    """Return the unfinished pods that have the machine in their annotation or in an inline NFS volume.
+
+    A pod that follows the machine may not wake it. `AppsStopFirst` checks that it is gone before the power-off.
+    """
     probe = state.slot_spec(slot).get("probe", {})
     hosts = {probe[method]["host"] for method in ("tcpSocket", "httpGet") if method in probe}
 
@@ -156,11 +159,8 @@ def _pods_that_name(slot: str, state: ReplayState) -> list[JsonObject]:
         servers = {volume["nfs"]["server"] for volume in pod["spec"].get("volumes", ()) if "nfs" in volume}
         return bool(servers & hosts) or slot in annotations(pod).get(names.ANNOTATION_NEEDS_MACHINES, "").split(",")
 
-    return [pod for pod in state.all("pod") if phase(pod) not in {"Succeeded", "Failed"} and names_machine(pod)]
-
-
-def _is_on_ready_node(pod: JsonObject, state: ReplayState) -> bool:
-    return conditions(state.objects.get(("node", pod["spec"].get("nodeName")), {})).get("Ready") == "True"
+    pods = (pod for pod in state.all("pod") if phase(pod) not in {"Succeeded", "Failed"} and names_machine(pod))
+    return [pod for pod in pods if not follows(pod, slot, state)]
 
 
 def _pinned_to(pod: JsonObject) -> str | None:

@@ -2,6 +2,7 @@
 
 from capi.scenarios import CAPI_SCENARIOS
 
+from harness.scenarios.apps import APP_SCENARIOS
 from harness.scenarios.gitops import GITOPS_SCENARIOS
 from harness.scenarios.idle import IDLE_SCENARIOS
 from harness.scenarios.in_use import IN_USE_SCENARIOS
@@ -16,6 +17,7 @@ from harness.scenarios.schedules import SCHEDULE_SCENARIOS
 from harness.scenarios.standalone import STANDALONE_SCENARIOS
 from harness.scenarios.staying_on import STAYING_ON_SCENARIOS
 from harness.scenarios.take_back import TAKE_BACK_SCENARIOS
+from harness.scenarios.timetable import TIMETABLE_SCENARIOS
 from harness.scenarios.ups import UPS_SCENARIOS
 from harness.scenarios.wake_on_demand import WAKE_SCENARIOS
 
@@ -37,6 +39,8 @@ FEATURES = {
     "wake on demand": WAKE_SCENARIOS,
     "rollouts": ROLLOUT_SCENARIOS,
     "standalone": STANDALONE_SCENARIOS,
+    "timetable": TIMETABLE_SCENARIOS,
+    "following apps": APP_SCENARIOS,
     "cluster api": CAPI_SCENARIOS,
 }
 SCENARIOS = {scenario.name: scenario for scenarios in FEATURES.values() for scenario in scenarios}

@@ -33,6 +33,7 @@ class Scenario:
         slot: Fields of the slot's spec.
         group: Fields of the Group's spec.
         settings: Overrides for the harness settings in real-time runs.
+        options: Fields of the operator's `ControllerOptions`, on virtual time.
         benign: Regular expressions for end state paths that a fault on virtual time may change. Give the reason.
         wait_for_end: Waits for the final state. The default is `wait_until_off`.
         virtual_only: The scenario cannot run in real time. It waits for whole minutes or a fixed backoff, or it acts
@@ -46,6 +47,7 @@ class Scenario:
     slot: dict[str, Any] = field(default_factory=dict)
     group: dict[str, Any] = field(default_factory=dict)
     settings: dict[str, float] = field(default_factory=dict)
+    options: dict[str, Any] = field(default_factory=dict)
     benign: tuple[str, ...] = ()
     wait_for_end: Callable[[PoolClient, str], None] | None = None
     virtual_only: bool = False
