@@ -87,8 +87,10 @@ nav:
       - Request machines:
           - guides/wake-on-demand.md
           - guides/wake-on-connection.md
+          - guides/following-apps.md
           - guides/schedules.md
           - guides/activity-check.md
+          - guides/timetable.md
           - guides/appliances.md
           - guides/storage.md
       - Monitor:

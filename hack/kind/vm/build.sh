@@ -16,7 +16,7 @@ printf '%s\n' virtio_pci virtio_blk ext4 >"$root/usr/share/initramfs-tools/modul
 mmdebstrap --quiet --variant=apt --skip=check/empty --dpkgopt='path-exclude=/usr/share/'{doc,man,locale}'/*' \
   --include=linux-image-amd64,initramfs-tools,lz4,e2fsprogs,systemd-sysv,udev,dbus,libpam-systemd,polkitd \
   --include=ifupdown,iproute2,iptables,conntrack,ethtool,procps,openssh-server,sudo,rsync,tmux \
-  --include=nfs-kernel-server,samba,nginx-light,busybox-static \
+  --include=nfs-kernel-server,samba,nginx-light,busybox-static,cron,tzdata \
   --include=containerd,runc,containernetworking-plugins trixie "$root"
 
 node=$(buildah mount "$(buildah from "$node_image")")
@@ -39,7 +39,7 @@ END
 tr -d - </proc/sys/kernel/random/uuid >"$root/etc/machine-id"
 chroot "$root" systemctl --quiet enable kubelet
 # Only the NAS scenario starts these servers.
-chroot "$root" systemctl --quiet disable {nfs-server,nfs-blkmap,rpcbind,smbd,nmbd,nginx}.service rpcbind.socket nfs-client.target
+chroot "$root" systemctl --quiet disable {nfs-server,nfs-blkmap,rpcbind,smbd,nmbd,nginx,cron}.service rpcbind.socket nfs-client.target
 # These units are slow under emulation. user@0 would start whenever a test logs in.
 chroot "$root" systemctl --quiet mask {user@0,modprobe@,e2scrub_reap,systemd-binfmt}.service {getty,timers}.target
 

@@ -27,6 +27,7 @@ from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data
 from homelab_autoscaler.cli.power_probe import PROBE_TIMEOUT, probe_in_all_namespaces
 from homelab_autoscaler.cli.program import for_terminal
 from homelab_autoscaler.doctor import (
+    apps,
     autoscaler,
     conditions,
     connections,
@@ -39,6 +40,7 @@ from homelab_autoscaler.doctor import (
     servers,
     standalone,
     taints,
+    timetable,
 )
 from homelab_autoscaler.doctor import cluster as installation
 from homelab_autoscaler.doctor.finding import CheckOutcome
@@ -85,6 +87,7 @@ CHECKS: Final[tuple[Callable[[DoctorState], Iterable[Finding]], ...]] = (
     standalone.check_volumes,
     standalone.check_dependencies,
     devices.check_activity,
+    timetable.check_timetables,
     devices.check_shared_devices,
     devices.check_power_meters,
     devices.check_mac_addresses,
@@ -94,6 +97,7 @@ CHECKS: Final[tuple[Callable[[DoctorState], Iterable[Finding]], ...]] = (
     pool.check_workload_clusters,
     features.check_wake_on_demand,
     connections.check_wake_on_connection,
+    apps.check_following_apps,
     features.check_ups,
     features.check_maintenance,
     rollouts.check_rollouts,

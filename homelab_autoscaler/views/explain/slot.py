@@ -55,6 +55,7 @@ from homelab_autoscaler.views.power_off import describe_power_off, power_off_cav
 from homelab_autoscaler.views.requests import delay_lines, request_reports
 from homelab_autoscaler.views.slot_summary import describe_machine
 from homelab_autoscaler.views.text import CommandBuilder, condition_lines, sentence
+from homelab_autoscaler.views.timetable import timetable_lines
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -118,6 +119,7 @@ def explain_slot(
         woken_by=woken_by or None,
         woken_at=snapshot.boot.began_at if woken_by else None,
         wake_on_connection=connections,
+        timetable=timetable_lines(snapshot, settings),
     )
 
 

@@ -11,12 +11,15 @@ import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from urllib.parse import urlsplit
 
 import pytest
 import yaml
+from environments import nfs_app
 from environments.cluster import KUBECTL
+from environments.following_app import FollowingApp
 from environments.guest import boot_id, qemu_state, run_setup_script, wait_for_syns_to_watcher
 from environments.machines import set_power_manually
 from environments.pool import JOBS, SECRETS
@@ -27,13 +30,17 @@ from homelab_api import names
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.power.activity import SCRIPT_PATH
 from homelab_autoscaler.power.result import Activity
+from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.connection_record import ConnectionRecord
+from homelab_autoscaler.slot.timetable_record import TimetableRecord
 
 pytestmark = [pytest.mark.vm, pytest.mark.timeout(0)]
 
 EXAMPLE = ROOT / "examples/nas"
-RESTIC_IMAGE = "localhost/homelab-e2e-restic:e2e"  # From hack/kind/vm/restic.sh.
+RESTIC_IMAGE = "localhost/homelab-e2e-restic:e2e"  # From hack/kind/vm/images.sh.
+LIBNFS_IMAGE = "localhost/homelab-e2e-libnfs:e2e"
+SHUTDOWN_JOBS = f"{JOBS}?labelSelector={names.LABEL_JOB_TYPE}%3D{names.JOB_TYPE_SHUTDOWN}"
 REPOSITORY = "/var/tmp/e2e-restic"
 SHORTEN_WINDOW = f"sed -i -e s/^MIN_WINDOW=120/MIN_WINDOW=40/ -e '/^LIMITS=/s/max-cpu 50/max-cpu 150/' {SCRIPT_PATH}"
 """On an emulated CPU, a check takes seconds. In a third of the window, its own load counts three times as much."""
@@ -57,6 +64,20 @@ printf '%s\\n' '[global]' 'map to guest = bad user' '[share]' 'path = /srv/share
 echo 'server { root /srv/share; }' >/etc/nginx/sites-enabled/default
 systemctl --quiet enable --now smbd nginx; sync
 """
+ENABLE_NFS = """
+mkdir -p /srv/share; touch /srv/share/database /srv/share/lease; chmod 666 /srv/share/*
+echo '/srv/share *(rw,insecure,no_subtree_check)' >/etc/exports
+systemctl --quiet enable --now nfs-server; sync
+"""
+LIST_OPEN_FILES = "grep -hs 'type: open' /proc/fs/nfsd/clients/*/states || true"
+ADD_TASK = """
+ln -sf /usr/share/zoneinfo/Asia/Kolkata /etc/localtime
+printf '%s\\n' '#!/bin/sh' 'date +%s >/srv/started; sleep 360; touch /srv/finished; sync' >/srv/nightly
+chmod +x /srv/nightly
+echo "$(date -d @{due_at:.0f} '+%-M %-H') * * * /srv/nightly --password=hunter2" | crontab -
+systemctl --quiet enable --now cron; sync
+"""
+"""The task causes no load, and outlasts the idle timeout. Its time zone differs from that of the operator."""
 DOWNLOAD = "import sys, urllib.request as web; print(web.urlopen(sys.argv[1]).read().decode())"
 NET_ADMIN_AND_NET_RAW = "0000000000003000"
 BROADCAST = """
@@ -84,7 +105,8 @@ def change_pod_route(cluster, verb, address):
 @pytest.fixture
 def address(empty_pool, installation, cluster, nas):
     """The address of the guest, which has no kubelet and no Node until the test ends."""
-    installation.install(host_access=True, force=True)  # An earlier scenario may have allowed the address.
+    # An earlier scenario may have allowed the address.
+    installation.install(host_access=True, following_apps=True, force=True)
     set_power_manually(nas, on=True)
     address = nas.address()
     assert f"address of the node {nas.name}" in installation.command("init", address, code=2)
@@ -102,7 +124,10 @@ def address(empty_pool, installation, cluster, nas):
         nas.power.cut_power(nas.name)
         cluster.until("the guest is off", lambda: not nas.is_on())
     nas.power.switch(nas.name, "on")
-    restore = "systemctl --quiet disable --now smbd nginx && systemctl enable --now kubelet && sync"
+    restore = (
+        "rm -f /var/spool/cron/crontabs/root; ln -sf /usr/share/zoneinfo/Etc/UTC /etc/localtime; "
+        "systemctl --quiet disable --now nfs-server smbd nginx cron && systemctl enable --now kubelet && sync"
+    )
     enable = [*shlex.split(nas.exec_command), "-nq", nas.name, restore]
     cluster.until("the kubelet is enabled", lambda: subprocess.call(enable) == 0)
     set_power_manually(nas, on=True)
@@ -160,10 +185,9 @@ def add_nas(address, nas, installation, tmp_path):
         group["spec"]["wakeOnDemand"] |= wake_on_demand
         file.write_text(yaml.safe_dump(group))
         flags += (f"--address={address}", "--pool=storage", f"--file={file}", "--power=wakeOnLan+ssh", "--apply")
-        (upgrade,) = re.findall(r"helm upgrade .*\n.*", installation.command("init", nas.name, *flags, code=1))
-        assert f"probes.allowed={{other.invalid,{address}}}" in upgrade
-        subprocess.run(["sh", "-c", upgrade], cwd=ROOT, check=True)
-        run_setup_script(nas, installation.command("init", nas.name, *flags))
+        output = installation.command("init", nas.name, *flags, "--yes")
+        assert f"probes.allowed={{other.invalid,{address}}}" in output
+        run_setup_script(nas, output)
 
     return add
 
@@ -235,7 +259,7 @@ def wait_until_watched(pool, nas, address):
     """Wait until the NAS is off, and two of the operator's probes have reached the watcher without waking it."""
     wait_until_off(pool, nas)
     commands, request = pool.commands(nas), connection_record(pool, nas).request
-    wait_for_syns_to_watcher(nas, address, port=22, connections=2)
+    wait_for_syns_to_watcher(nas, address, port=80, connections=2)
     assert (pool.commands(nas), connection_record(pool, nas).request) == (commands, request)
     assert (pool.phase(nas), qemu_state()) == ("off", "shutdown")
 
@@ -270,7 +294,7 @@ def test_connection_from_the_lan_or_from_a_pod_wakes_nas(
 ):
     pool = empty_pool
     nas.run(ENABLE_SERVERS)
-    add_nas("--wake-ports=22,80,445", idleTimeout="1m")  # The operator probes port 22.
+    add_nas("--wake-ports=22,80,445", idleTimeout="1m")  # The operator probes port 80.
     nas.run(SHORTEN_WINDOW)
     installation.command("power", "test", nas.name, "--yes")
     watcher, pods = watcher_pod(cluster), f"/api/v1/namespaces/{NAMESPACE}/pods"
@@ -339,11 +363,71 @@ def test_idle_server_powers_off_after_a_gigabyte_over_nfs(
         answers = set()
         cluster.until(
             "a shutdown",
-            lambda: (
-                answers.add(last_check(empty_pool, nas).answer)
-                or cluster.items(f"{JOBS}?labelSelector={names.LABEL_JOB_TYPE}%3D{names.JOB_TYPE_SHUTDOWN}")
-            ),
+            lambda: answers.add(last_check(empty_pool, nas).answer) or cluster.items(SHUTDOWN_JOBS),
         )
         assert answers <= {None, Activity.IDLE}
     wait_until_off(empty_pool, nas)
     report(f"off after {(time.monotonic() - ended_at) / 60:.1f} minutes")
+
+
+def test_following_app_closes_its_file_over_nfs_before_the_power_off(
+    add_nas, address, nas, empty_pool, installation, cluster
+):
+    def until_open():
+        app.until_running()
+        cluster.until("the app has opened its file", lambda: "database" in nas.run(LIST_OPEN_FILES))
+
+    add_nas(idleTimeout="1m")
+    nas.run(SHORTEN_WINDOW + ENABLE_NFS)
+    installation.command("on", nas.name, "--wait")
+    source, url = Path(nfs_app.__file__).read_text(), f"nfs://{address}/srv/share?version=4"
+    app = FollowingApp(cluster, nas.name, LIBNFS_IMAGE, "python3", "-c", source, url)
+    until_open()
+    assert "a file is open over NFS" in nas.run(f"{SCRIPT_PATH} --no-counters")
+    boot = boot_id(nas)
+
+    installation.command("auto", nas.name)
+    app.until_stopped(lambda: qemu_state() == "running" and not cluster.items(SHUTDOWN_JOBS))
+    wait_until_off(empty_pool, nas)
+    assert app.scale() == (0, "1")
+
+    installation.command("on", nas.name, "--wait")
+    until_open()
+    assert boot_id(nas) != boot
+    assert nas.run("cat /srv/share/database").encode() == nfs_app.LAST_WRITE, "the app must be stopped only once"
+
+
+def test_cron_task_wakes_nas_and_runs_to_its_end(add_nas, nas, empty_pool, installation, cluster):
+    def assert_state_until(state, end):
+        while datetime.now(UTC) < end:
+            assert qemu_state() == state
+            time.sleep(5)
+
+    pool, boot_window = empty_pool, timedelta(seconds=Settings().boot_window())
+    add_nas(idleTimeout="1m")
+    nas.run(SHORTEN_WINDOW)
+    installation.command("on", nas.name, "--wait")
+    # The power-off must begin more than five minutes before the wake.
+    due_at = (datetime.now(UTC) + boot_window + timedelta(minutes=12)).replace(second=0, microsecond=0)
+    nas.run(ADD_TASK.format(due_at=due_at.timestamp()))
+    boot = boot_id(nas)
+
+    installation.command("auto", nas.name)
+    wait_until_off(pool, nas)
+    assert "Next: nightly at" in installation.command("explain", nas.name)
+    assert "hunter2" not in str(pool.slot(nas))
+    assert_state_until("shutdown", due_at - boot_window - timedelta(minutes=1))
+
+    cluster.until("the NAS is ready", lambda: pool.phase(nas) == "ready")
+    report(f"ready {(due_at - datetime.now(UTC)).total_seconds():.0f} s before the task")
+    assert boot_id(nas) != boot
+    assert "a scheduled task (nightly)" in installation.command("explain", nas.name)
+    assert_state_until("running", due_at)
+    cluster.until("the task is use", lambda: "the task nightly is running" in last_check(pool, nas).message)
+    assert_state_until("running", due_at + timedelta(seconds=360))
+    wait_until_off(pool, nas)
+
+    installation.command("on", nas.name, "--wait")
+    started_at = int(nas.run("test -e /srv/finished; cat /srv/started"))
+    assert 0 <= started_at - due_at.timestamp() < 60
+    assert not TimetableRecord.read(Node.from_json(pool.slot(nas))).missed

@@ -20,6 +20,7 @@ from homelab_api.v2alpha1 import Call, Node, NodeClaim
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.script_requests import ScriptRequest
 from homelab_autoscaler.claim.sources import SOURCES
+from homelab_autoscaler.power.timetable import Task, Timetable
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_simulation.autoscaler.options import AutoscalerDurations, AutoscalerOptions
@@ -152,7 +153,17 @@ def connection(cluster):
     yield
 
 
+@contextmanager
+def timetable(cluster):
+    cluster.apply_group(wakeOnDemand={"idleTimeout": "1m"})
+    cluster.scripts.timetables["m"] = Timetable(tasks=(Task("backup", "21 9 * * *"),))
+    cluster.add_standalone_machine(on=True, boot_seconds=5)
+    cluster.advance_to("09:08")
+    yield
+
+
 SCENARIOS = {
+    Call.TIMETABLE: (timetable, ["off", "on", "off"]),
     Call.CONNECTION: (connection, ["on", "off"]),
     Call.WAKE: (wake, ["on", "off"]),
     Call.SCRIPT: (script, ["on", "off"]),

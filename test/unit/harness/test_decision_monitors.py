@@ -24,6 +24,7 @@ from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_autoscaler.slot.requests import StoredRequests
+from homelab_autoscaler.slot.timetable_record import ScheduledTask, TimetableRecord
 
 OWNER = {"killIfCommands": ["steam"]}
 EVICTION = "/api/v1/namespaces/lab/pods/app/eviction"
@@ -424,6 +425,11 @@ def connected(client="192.0.2.20", port=445, ended_for=0):
     return operators_claim(history.wait(ended_for).put("group", "pool", by="").wait(20), "Connection")
 
 
+def with_task(schedule):
+    record = TimetableRecord("UTC", (ScheduledTask("backup", schedule),))
+    return operators_claim(HistoryBuilder().put("slot", "m", annotations=record.to_annotation()), "Timetable")
+
+
 @cases(
     violations={
         **{
@@ -439,12 +445,17 @@ def connected(client="192.0.2.20", port=445, ended_for=0):
         "connection from an ignored client": connected("192.0.2.9"),
         "connection to another port": connected(port=80),
         "connection long ago": connected(ended_for=1400),
+        "task much later": with_task("18 9 * * *"),
+        "task long ago": with_task("49 8 * * *"),
+        "frequent task": with_task("5 * * * *"),
         "on is missing": operators_claim(HistoryBuilder()).store(on={}).wait(130),
         "window is missing": operators_claim(in_window()).wait(130),
         "deleted schedule is dropped late": without_schedule().wait(130).delete("claim", "c"),
     },
     valid={
         "shared with a user": listing(operators_claim(HistoryBuilder()).store(on={}), "Manual").wait(130),
+        "task soon": with_task("17 9 * * *"),
+        "task just now": with_task("55 8 * * *").wait(130),
         "connection": connected(ended_for=600).wait(130),
         "idle timeout": operators_claim(without_pod(), "WakeOnDemand").wait(130),
         "deleted schedule is dropped in time": without_schedule().wait(60).delete("claim", "c").wait(130),

@@ -32,7 +32,7 @@ from harness.monitors.ground_truth import (
 )
 from harness.monitors.power import is_deleted
 from harness.monitors.user_requests import read_record, request_ends, sources_of
-from harness.monitors.wakes import has_workload, may_wake_for_connection, may_wake_on_demand
+from harness.monitors.wakes import has_workload, may_wake_for_connection, may_wake_for_task, may_wake_on_demand
 from harness.record import ObjectChange
 from homelab_api import names
 from homelab_autoscaler.slot.requests import ENDED_SCRIPTS
@@ -199,6 +199,7 @@ def _possible_sources(slot: str, at: datetime, state: ReplayState) -> set[str]:
         "ManualPowerOn": state.is_on(slot) or node_ready(slot, state) in {"True", "False"},
         "Rollout": rollouts and rollouts.active,
         "Schedule": schedules_of(slot, state),
+        "Timetable": may_wake_for_task(slot, at, state),
         "WakeOnDemand": may_wake_on_demand(slot, state),
     }
     return possible_user_sources(slot, at, state) | {source for source, found in evidence.items() if found}

@@ -42,7 +42,7 @@ _SLACK: Final = timedelta(seconds=5)
 """How stale a cache may be on a busy test machine."""
 _SOURCES_BY_END_REASON: Final = {
     "Expired": {"Manual", "Script", "Wake", "PowerTest", "ManualPowerOn", "Dependency", "Rollout", "Maintenance"},
-    "Idle": {"WakeOnDemand", "IncreaseSize", "Connection"},
+    "Idle": {"WakeOnDemand", "IncreaseSize", "Connection", "Timetable"},
     "ScheduleEnded": {"Schedule"},
     "Unclaimed": {"Manual", "Adopt"},
 }

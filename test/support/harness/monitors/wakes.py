@@ -1,7 +1,11 @@
-"""Monitors for wake on demand, wake on connection and maintenance wake."""
+"""Monitors for wake on demand, wake on connection, scheduled tasks and maintenance wake."""
 
+from datetime import UTC, timedelta
 from ipaddress import ip_address, ip_network
 from typing import TYPE_CHECKING, Final
+from zoneinfo import ZoneInfo
+
+from cronsim import CronSim
 
 from harness.monitors.apps import follows, is_on_ready_node
 from harness.monitors.base import (
@@ -21,7 +25,9 @@ from harness.monitors.decisions import needs_eviction
 from harness.monitors.ground_truth import GroundTruthMonitor, boot_window, group_of, idle_timeout, is_shed, node_of
 from harness.record import ObjectChange
 from homelab_api import names
+from homelab_api.meta import parse_duration
 from homelab_api.v2alpha1 import Maintenance
+from homelab_autoscaler.slot.timetable_record import TimetableRecord
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -101,6 +107,20 @@ def may_wake_for_connection(slot: str, at: datetime, state: ReplayState) -> bool
     ignored = [ip_network(entry, strict=False) for entry in spec.get("ignoreClients", ())]
     clients = (ip_address(client) for client, port in found if port in spec["ports"])
     return any(not client.is_global and not any(client in network for network in ignored) for client in clients)
+
+
+def may_wake_for_task(slot: str, at: datetime, state: ReplayState) -> bool:
+    """Return whether a stored task with one time of day is due soon, or was due within the idle timeout."""
+    record = TimetableRecord.parse(annotations(state.objects["slot", slot]).get(TimetableRecord.annotation, ""))
+    if record is None:
+        return False
+    power_cycle = timedelta(minutes=5) + parse_duration(state.slot_spec(slot).get("minOffTime", "0s"))
+    start, end = at - idle_timeout(slot, state), at + boot_window(slot, state) + power_cycle
+    return any(
+        start < next(CronSim(task.schedule, start.astimezone(ZoneInfo(record.time_zone)))).astimezone(UTC) <= end
+        for task in record.tasks
+        if all(field.isdecimal() for field in task.schedule.split()[:2])
+    )
 
 
 def has_workload(slot: str, state: ReplayState) -> bool:
