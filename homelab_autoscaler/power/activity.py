@@ -17,6 +17,7 @@ from homelab_api.drivers import Http, HttpCheck, Ssh, SshCheck
 from homelab_autoscaler.formats.from_1.activity_check import convert_answer, lacks_counters
 from homelab_autoscaler.power.driver import (
     ConnectError,
+    HostKeyError,
     NoConnectionError,
     NotIdleError,
     PowerError,
@@ -130,6 +131,7 @@ def _ask_once(check: CheckRequest, job_context: DriverContext, deadline: float) 
     except StoppedError:
         raise
     except PowerError as error:
+        job_context.wrong_host_key = isinstance(error, HostKeyError)
         activity = Activity.UNREACHABLE if isinstance(error, NoConnectionError) else Activity.UNKNOWN
         return Answer(activity, f"{path}: {error}")
     except ValidationError as error:
@@ -138,7 +140,8 @@ def _ask_once(check: CheckRequest, job_context: DriverContext, deadline: float) 
     except Exception as error:  # noqa: BLE001 - its text may contain a secret
         problem = f"the check failed with an unexpected {type(error).__name__}"
         return Answer(Activity.UNKNOWN, f"{path}: {problem}. Check its settings, and report a bug if they are correct")
-    job_context.timetable, job_context.script_lacks_timetable = context.timetable, context.script_lacks_timetable
+    if not job_context.command_sent:  # A machine that is shutting down may list too few tasks.
+        job_context.timetable, job_context.script_lacks_timetable = context.timetable, context.script_lacks_timetable
     # Only the installed script is known to tell guests from other use.
     may_be_guest = check.is_host and (step.driver != "ssh" or step.settings.get("command"))
     return answer._replace(activity=Activity.GUEST) if answer.activity is Activity.IN_USE and may_be_guest else answer

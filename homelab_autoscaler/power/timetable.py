@@ -5,15 +5,15 @@ The check prints these lines after its answer. They are untrusted.
     timetable ZONE OFFSET
     task NAME MINUTE HOUR DAY MONTH WEEKDAY [ZONE]
     problem TEXT
-    incomplete TEXT
+    incomplete [TEXT]
 """
 
 import re
 from datetime import datetime, tzinfo
 from typing import TYPE_CHECKING, Final, NamedTuple
-from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from homelab_api.meta import KubeModel
+from homelab_autoscaler.util.time_zones import load_zone, zone_names
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -84,10 +84,16 @@ def parse_time_zone(name: str) -> tzinfo | None:
     """Return the zone for an IANA name or for an offset such as "+0100", or None if it is unknown."""
     if re.fullmatch(_OFFSET, name):
         return datetime.strptime(name, "%z").tzinfo
-    try:
-        return ZoneInfo(name)
-    except ZoneInfoNotFoundError, ValueError, OSError:
-        return None
+    return load_zone(name) if name in zone_names() else None
+
+
+def _full_zone_name(name: str) -> str | None:
+    """Synology names a zone after its city only."""
+    return (
+        name
+        if name in zone_names()
+        else min((zone for zone in zone_names() if zone.endswith(f"/{name}")), default=None)
+    )
 
 
 def parse_timetable(lines: Sequence[str], clean: Callable[[str], str]) -> Timetable | None:
@@ -96,8 +102,8 @@ def parse_timetable(lines: Sequence[str], clean: Callable[[str], str]) -> Timeta
     if header is None:
         return None
     tasks, problems, is_incomplete = [], [], False
-    time_zone = header["zone"]
-    if parse_time_zone(time_zone) is None:
+    time_zone = _full_zone_name(header["zone"])
+    if time_zone is None:
         time_zone = header["offset"]
         problems.append(
             f"the machine's time zone has no known name, so its tasks stay at UTC{time_zone} when the clocks change. "
@@ -106,7 +112,7 @@ def parse_timetable(lines: Sequence[str], clean: Callable[[str], str]) -> Timeta
     for line in lines:
         label, _, text = line.partition(" ")
         if label in {"problem", "incomplete"}:
-            problems.append(text)
+            problems += [clean(text)] if text else []
             is_incomplete |= label == "incomplete"
         elif match := _TASK.fullmatch(line):
             task = Task(match["name"], match["schedule"], match["zone"] or "")
@@ -114,7 +120,7 @@ def parse_timetable(lines: Sequence[str], clean: Callable[[str], str]) -> Timeta
                 problems.append(f"the task {task.name} has an unknown time zone. Use a name such as Europe/Berlin")
             else:
                 tasks.append(task)
-    shown = [clean(problem) for problem in problems[:_MAX_PROBLEMS]]
+    shown = problems[:_MAX_PROBLEMS]
     if len(problems) > _MAX_PROBLEMS:
         shown.append(f"{len(problems) - _MAX_PROBLEMS} more. Run the check on the machine with --counters to see all")
     return Timetable(time_zone=time_zone, tasks=tuple(tasks), problems=tuple(shown), is_incomplete=is_incomplete)

@@ -6,6 +6,7 @@ import subprocess
 import tempfile
 
 from homelab_autoscaler.install.activity_script import read_check_script
+from homelab_autoscaler.power.timetable import parse_timetable
 from kube_sandbox.testing.sync import eventually
 
 CHECK = "/usr/local/sbin/homelab-activity-check"
@@ -14,7 +15,7 @@ SAMPLES = "/run/homelab-activity-check"
 ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin", "TERM": "xterm", "HOME": "/root", "SHELL": "/bin/bash"}
 BOOT = f"""
 exec 3<"$1"
-for folder in /run /tmp /root /sys /usr/local /proc/fs /var/lib /var/cache /var/log; do
+for folder in /run /tmp /root /sys /usr/local /proc/fs /var/lib /var/cache /var/log /var/spool; do
   mount -t tmpfs -o mode=755 none $folder
 done
 chmod 1777 /tmp
@@ -95,9 +96,15 @@ class Machine:
 
     def answer(self, flags="", through=""):
         result = self.run(f"{through} {CHECK} {flags} 2>&1", check=False)
-        (line,) = result.stdout.splitlines()
+        line, *timetable = result.stdout.splitlines()
+        assert not timetable or "counters" in flags
         assert result.returncode == line.startswith("unknown: ")
         return line
+
+    def timetable(self):
+        """Return the timetable as the driver reads it."""
+        lines = self.run(f"{CHECK} --no-counters", check=False).stdout.splitlines()
+        return parse_timetable(lines[1:], str)
 
     def expect(self, answer, flags=""):
         """Wait for an answer, and require it a second time."""

@@ -90,9 +90,18 @@ open_samples() {
     if [ -n "$baseline" ] || { [ -n "$use_counters" ] && [ $((now - time)) -gt $MAX_WINDOW ]; }; then
       rm -f "$sample_folder/$time"
     elif [ $((now - time)) -ge $MIN_WINDOW ]; then
-      baseline=$(cat "$sample_folder/$time")
+      baseline=$(cat "$sample_folder/$time") baseline_age=$((now - time))
     fi
   done
+}
+
+# Usage: rate_of NAME VALUE. Saves a counter, and prints its increase per second since the baseline, or 0 without one.
+rate_of() {
+  [ -z "$ignore_traffic" ] || { echo 0 && return; }
+  echo "rate-$1 $2" | tr : - >>"$sample_file"
+  echo "$baseline" | awk -v name="$(echo "rate-$1" | tr : -)" -v new="$2" -v seconds="${baseline:+$baseline_age}" '
+    $1 == name { old = $2 }
+    END { printf "%.0f\n", seconds ? (new - old) / seconds : 0 }'
 }
 
 # Usage: has_changed NAME VALUE. Compares the value with the baseline. Without a baseline, it assumes a change.

@@ -136,7 +136,7 @@ check_inhibitors() {
   list=$(busctl call org.freedesktop.login1 /org/freedesktop/login1 org.freedesktop.login1.Manager ListInhibitors)
   # Each entry is: "WHAT" "WHO" "WHY" "MODE" UID PID. WHO can be a command line, so only its first word is shown.
   printf '%s\n' "$list" | sed 's/\\./?/g' | awk -F '"' -v action="$action" '{
-    for (i = 2; i < NF; i += 8) if ($(i + 6) ~ /^block/ && match($i, action "|sleep"))
+    for (i = 2; i < NF; i += 8) if ($(i + 6) ~ /^block/ && match($i, action "|sleep|idle"))
       print substr($i, RSTART, RLENGTH), $(i + 7), $(i + 2)
   }' | while read -r what _ pid who _; do
     grep -q kubepods "/proc/$pid/cgroup" || printf '%s\n' "${who:-a program} inhibits $what"

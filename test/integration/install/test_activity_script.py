@@ -1,8 +1,9 @@
 """The activity check's script, on a machine that consists of namespaces. The guest of `make e2e-vm` has a real logind.
 
 Stand-ins follow these sources: zpool_main.c of OpenZFS, target.c of tgt, QemuServer.pm, LXC.pm and RESTEnvironment.pm
-of Proxmox, scst_sysfs.c of SCST, incubator.go of Tailscale, and md.c, btrfs/sysfs.c, nfsd/nfs4state.c,
-iscsi_target_configfs.c and nvme/target/debugfs.c of Linux.
+of Proxmox, scst_sysfs.c of SCST, incubator.go of Tailscale, ataprint.cpp and nvmeprint.cpp of smartmontools,
+ArrayOperation.page of Unraid, and md.c, btrfs/sysfs.c, nfsd/nfs4state.c, iscsi_target_configfs.c and
+nvme/target/debugfs.c of Linux.
 """
 
 import shlex
@@ -280,15 +281,18 @@ def test_graphical_session_counts_depending_on_its_state(machine, session, count
 @pytest.mark.parametrize(
     ("what", "mode", "counts_with"),
     [
-        ("shutdown:idle", "block", ("",)),
+        ("shutdown", "block", ("",)),
+        pytest.param("idle", "block", ("", "--sleep"), marks=pytest.mark.exhaustive),
         ("sleep", "block-weak", ("", "--sleep")),
         ("handle-power-key:handle-suspend-key:handle-lid-switch", "block", ()),
     ],
 )
-def test_sleep_inhibitor_blocks_both_actions_and_shutdown_inhibitor_only_its_own(machine, what, mode, counts_with):
+def test_sleep_and_idle_inhibitors_block_both_actions_and_shutdown_inhibitor_only_its_own(
+    machine, what, mode, counts_with
+):
     start_logind(machine, f'"{what}" "restic -p secret" "sleep, shutdown" "{mode}" 0 1')
     for flag in ("", "--sleep"):
-        expected = f"in use: restic inhibits {what.removesuffix(':idle')}" if flag in counts_with else "idle"
+        expected = f"in use: restic inhibits {what}" if flag in counts_with else "idle"
         assert machine.answer(f"{flag} --ignore-logins") == expected
 
 
@@ -382,6 +386,50 @@ def test_storage_counts_only_while_it_is_busy(machine, path, idle, busy, reason)
     assert machine.answer() == "idle"
     machine.write(path, busy)
     assert machine.answer("--ignore-logins").startswith(f"in use: {reason}")
+
+
+@pytest.mark.exhaustive
+def test_parity_check_of_unraid_counts_unless_it_is_paused(machine):
+    machine.run(f"sed -i s,/proc/mdstat,/run/mdstat, {CHECK}")
+    machine.write("/run/mdstat", "mdResyncAction=check P\nmdResync=0\nmdResyncPos=1024")
+    assert machine.answer() == "idle"
+    machine.write("/run/mdstat", "mdResyncAction=check P\nmdResync=7814026532\nmdResyncPos=1024")
+    assert machine.answer() == "in use: a parity check or rebuild is running"
+
+
+SMARTCTL = """#!/bin/sh
+case $* in *standby,0,0*) [ ! -e /run/before-7.3 ] || exit 1 ;; esac
+case $* in '-n standby'*'-d sat /dev/sda' | '-n standby'*nvme0n1) ;; *) touch /run/woken ;; esac
+cat /run/smart"""
+ATA_SELF_TEST = """Self-test execution status:      ( 249)\tSelf-test routine in progress...
+\t\t\t\t\t{}% of test remaining.
+Extended self-test routine
+recommended polling time: \t ( 900) minutes."""
+NVME_SELF_TEST = "Self-test status: Extended self-test in progress ({}% completed)"
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("disk", "vendor", "status", "hours"),
+    [("sda", "ATA     ", ATA_SELF_TEST, 6), ("nvme0n1", "", NVME_SELF_TEST, 1)],
+    ids=["ATA", "NVMe"],
+)
+def test_smart_self_test_counts_while_it_makes_progress(machine, disk, vendor, status, hours):
+    in_use = f"in use: disk {disk} is running a SMART self-test"
+    machine.write("/usr/local/bin/smartctl", SMARTCTL)
+    machine.write(f"/sys/block/{disk}/device/vendor", vendor)
+    machine.write("/sys/block/sdb/device/power/runtime_status", "suspended")
+    machine.write("/run/smart", "Device is in STANDBY mode, exit(0)")
+    assert machine.answer() == "idle"
+    for percent in (50, 40):
+        machine.write("/run/smart", status.format(percent))
+        assert machine.answer() == in_use
+        machine.let_pass(hours * 3600 - 60)
+        assert machine.answer() == in_use
+        machine.let_pass(120)
+        assert machine.answer() == "idle"
+        machine.run("touch /run/before-7.3")
+    machine.run("test ! -e /run/woken")
 
 
 def test_scst_counts_only_iscsi_sessions(machine):

@@ -14,6 +14,7 @@ from homelab_autoscaler.power import activity
 from homelab_autoscaler.power.drivers import http
 from homelab_autoscaler.power.request import CheckRequest, DriverStep, PowerAction, PowerRequest
 from homelab_autoscaler.power.result import Activity, ExitCode
+from homelab_autoscaler.power.timetable import Task, Timetable
 
 pytestmark = pytest.mark.slow
 
@@ -138,6 +139,17 @@ class TestOpenSsh:
         check = replace(host.check(user=user, allowSharedUser=True), sleeps=True, ignores_logins=True)
         assert ask(runner, check, host.both_secrets()) == (Activity.IN_USE, f"root {sudo_user} --sleep --ignore-logins")
         assert ask(runner, replace(check, uses_counters=False), host.both_secrets())[1].endswith(" --no-counters")
+
+    def test_script_gets_the_ignored_clients_and_its_timetable_is_reported(self, runner, host):
+        problem = "cannot read the schedule in line 4 of /etc/cron.d/photos. Correct it, for example to 03:00"
+        lines = f"timetable Berlin +0100\ntask backup 0 3 * * 0#2\nproblem {problem}"
+        host.install(f"echo in use: $(cat); echo '{lines}'")
+        check = replace(host.check(), uses_counters=True, ignored_clients=("192.0.2.1", "192.0.2.2"))
+        answer = ask(runner, check, host.both_secrets())
+        assert answer == (Activity.IN_USE, "ignore-client 192.0.2.1 ignore-client 192.0.2.2")
+        tasks = (Task("backup", "0 3 * * 0#2"),)
+        assert runner.result.timetable == Timetable(time_zone="Europe/Berlin", tasks=tasks, problems=(problem,))
+        assert not runner.result.script_lacks_timetable
 
     def test_reason_keeps_the_names_of_programs(self, runner, host):
         host.install("echo in use: ann is running cc1plus")

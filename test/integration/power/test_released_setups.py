@@ -7,9 +7,11 @@ import pytest
 import released
 from devices.openssh import FreshMachine
 
+from homelab_autoscaler.install.machine_setup import activity_check_commands, as_root_block
 from homelab_autoscaler.power.activity import SCRIPT_PATH
 from homelab_autoscaler.power.request import CheckRequest, DriverStep, PowerAction, PowerRequest
 from homelab_autoscaler.power.result import Activity, ExitCode
+from homelab_autoscaler.power.timetable import Task
 
 pytestmark = pytest.mark.partners
 exhaustive = pytest.mark.exhaustive
@@ -69,7 +71,8 @@ def test_machine_powers_off_only_without_use_and_guests(runner, host):
         assert runner.result.message.startswith("guest ")
     assert shut_down(runner, host, is_forced=True) == "off"
     use(host)
-    assert shut_down(runner, host, sleeps=True) == "off"
+    assert shut_down(runner, host, sleeps=True, ignored_clients=("192.0.2.1",)) == "off"
+    assert (runner.result.timetable, runner.result.script_lacks_timetable) == (None, True)
 
 
 @exhaustive
@@ -107,6 +110,16 @@ def test_key_that_was_authorized_manually_keeps_working(runner, host, user, chan
     assert shut_down(runner, host, user) is Activity.IN_USE
     use(host)
     assert shut_down(runner, host, user) == "off"
+
+
+@exhaustive
+@pytest.mark.parametrize("host", ["0.5.0"], indirect=True)
+def test_timetable_is_reported_after_init_has_run_again(runner, host):
+    host.set_up(as_root_block(activity_check_commands("homelab-check", host.public_key("other"))))
+    host.set_up("echo '0 3 * * 7 root /opt/backup -p hunter2' >/etc/cron.d/backup")
+    assert shut_down(runner, host, ignored_clients=("192.0.2.1",)) == "off"
+    assert Task("backup", "0 3 * * 0") in runner.result.timetable.tasks
+    assert not runner.result.script_lacks_timetable
 
 
 @exhaustive

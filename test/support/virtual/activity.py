@@ -18,6 +18,7 @@ ACTIVITY_CHECK: Final = {
 CHECK_SECONDS: Final = 3
 """For the start of Python, the login and the script."""
 NO_ANSWER: Final = "the command never ends"
+WRONG_HOST_KEY: Final = "the host key does not match hostKey"
 
 
 @dataclass
@@ -50,7 +51,7 @@ def timetable_lines(timetable: Timetable) -> str:
     lines += [f"task {' '.join(task)}" for task in timetable.tasks]
     lines += [f"problem {problem}" for problem in timetable.problems]
     if timetable.is_incomplete:
-        lines.append("incomplete a list of tasks cannot be read")
+        lines.append("incomplete")
     return "\n".join(lines)
 
 
