@@ -18,6 +18,7 @@ from homelab_autoscaler.install.permissions import HOME_ASSISTANT_ACCOUNT, HOME_
 from homelab_autoscaler.install.policies import default_policies
 from homelab_autoscaler.install.policies.action_accounts import action_account_policy
 from homelab_autoscaler.install.policies.agent import agent_policies
+from homelab_autoscaler.install.policies.apps import apps_policy
 from homelab_autoscaler.install.policies.builder import policy_manifests
 from homelab_autoscaler.install.policies.kubeconfigs import kubeconfigs_policy
 from homelab_autoscaler.install.policies.operator import cluster_api_policy
@@ -29,6 +30,7 @@ from homelab_autoscaler.install.roles import (
     all_namespaces_roles,
     autoscaler_roles,
     cluster_api_roles,
+    following_apps_roles,
     forward_auth_roles,
     home_assistant_pool_role,
     home_assistant_roles,
@@ -70,6 +72,7 @@ def rendered() -> dict[Path, str]:
         CONFIG / "pool" / "role.yaml": pool_roles(InstallNamespaces()),
         CONFIG / "components" / "all-namespaces" / "role.yaml": all_namespaces_roles(InstallNamespaces()),
         CONFIG / "components" / "cluster-api" / "role.yaml": cluster_api_roles(InstallNamespaces()),
+        CONFIG / "components" / "following-apps" / "role.yaml": following_apps_roles(InstallNamespaces()),
         CONFIG / "components" / "home-assistant" / "role.yaml": home_assistant_roles(InstallNamespaces()),
         **{
             CONFIG / "components" / f"home-assistant-{role}" / "role.yaml": home_assistant_pool_role(
@@ -91,6 +94,7 @@ def rendered() -> dict[Path, str]:
     policies = {
         CONFIG / "rbac" / "policies.yaml": default_policies(InstallNamespaces()),
         CONFIG / "components" / "cluster-api" / "policy.yaml": [cluster_api_policy(InstallNamespaces())],
+        CONFIG / "components" / "following-apps" / "policy.yaml": [apps_policy(InstallNamespaces())],
         CONFIG / "components" / "workload-clusters" / "policy.yaml": [kubeconfigs_policy(InstallNamespaces())],
         CONFIG / "components" / "web-ui-forward-auth" / "policy.yaml": [
             action_account_policy(WEB_ACCOUNT, InstallNamespaces(), overrides_schedules=True)

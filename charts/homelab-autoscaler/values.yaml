@@ -51,6 +51,10 @@ wakeOnConnection:
   # PriorityClass for the watcher pods.
   priorityClassName: ''
 
+followingApps:
+  # Scale Deployments and StatefulSets with the annotation `infra.homecluster.dev/follows-machine` to zero while that machine is off. The operator can then read all Deployments and StatefulSets.
+  enabled: false
+
 wakeOnLan:
   # Allow Wake-on-LAN for the machines in `pools.namespace`. The Jobs that send the packet use `hostNetwork`.
   enabled: false

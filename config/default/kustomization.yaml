@@ -23,6 +23,7 @@ resources:
 #   - ../components/web-ui
 #   - ../components/home-assistant
 #   - ../components/grafana
+#   - ../components/following-apps
 #   - ../components/wake-on-connection
 #   - ../components/wake-on-lan
 #   - ../prometheus

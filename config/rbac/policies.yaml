@@ -585,6 +585,11 @@ spec:
       it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance
       guide
     reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/following-apps'' in variables.after) || ''infra.homecluster.dev/following-apps''
+      in variables.before && variables.before[''infra.homecluster.dev/following-apps''] == variables.after[''infra.homecluster.dev/following-apps'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/following-apps. Remove it
+      from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
   - expression: '!(''infra.homecluster.dev/host-record'' in variables.after) || ''infra.homecluster.dev/host-record''
       in variables.before && variables.before[''infra.homecluster.dev/host-record''] == variables.after[''infra.homecluster.dev/host-record'']'
     message: only the operator can set or change the annotation infra.homecluster.dev/host-record. Remove it from
@@ -600,6 +605,11 @@ spec:
     message: only the operator can set or change the annotation infra.homecluster.dev/remembered-node. Remove it
       from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
     reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/responder'' in variables.after) || ''infra.homecluster.dev/responder''
+      in variables.before && variables.before[''infra.homecluster.dev/responder''] == variables.after[''infra.homecluster.dev/responder'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/responder. Remove it from
+      your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
   - expression: '!(''infra.homecluster.dev/rollout-record'' in variables.after) || ''infra.homecluster.dev/rollout-record''
       in variables.before && variables.before[''infra.homecluster.dev/rollout-record''] == variables.after[''infra.homecluster.dev/rollout-record'']'
     message: only the operator can set or change the annotation infra.homecluster.dev/rollout-record. Remove it
@@ -610,6 +620,11 @@ spec:
     message: only the operator can set or change the annotation infra.homecluster.dev/shutdown-progress. Remove
       it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance
       guide
+    reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/timetable-record'' in variables.after) || ''infra.homecluster.dev/timetable-record''
+      in variables.before && variables.before[''infra.homecluster.dev/timetable-record''] == variables.after[''infra.homecluster.dev/timetable-record'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/timetable-record. Remove it
+      from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
     reason: Forbidden
   - expression: '!(''infra.homecluster.dev/wake-backoff'' in variables.after) || ''infra.homecluster.dev/wake-backoff''
       in variables.before && variables.before[''infra.homecluster.dev/wake-backoff''] == variables.after[''infra.homecluster.dev/wake-backoff'']'
@@ -1278,9 +1293,9 @@ spec:
       && !(false))'
   validations:
   - expression: oldObject != null || !(object.spec.request.call in ['Script', 'Wake', 'PowerTest', 'Adopt', 'ManualPowerOn',
-      'Schedule', 'Connection', 'WakeOnDemand', 'Dependency', 'Rollout', 'Maintenance'])
+      'Schedule', 'Connection', 'Timetable', 'WakeOnDemand', 'Dependency', 'Rollout', 'Maintenance'])
     message: only the operator can set spec.request.call to one of Script, Wake, PowerTest, Adopt, ManualPowerOn,
-      Schedule, Connection, WakeOnDemand, Dependency, Rollout, Maintenance. Use "Manual"
+      Schedule, Connection, Timetable, WakeOnDemand, Dependency, Rollout, Maintenance. Use "Manual"
     reason: Forbidden
   - expression: oldObject != null || object.spec.request.call in ['Manual', 'IncreaseSize'] || variables.mayForce
     message: you are not allowed to write a spec.request.call other than "Manual" or "IncreaseSize". Grant the RBAC

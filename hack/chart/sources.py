@@ -21,6 +21,7 @@ COMPONENTS = {
     "components/cert-manager": ".Values.certManager.enabled",
     "components/cluster-api": ".Values.clusterAPI.enabled",
     "components/cluster-autoscaler": ".Values.clusterAutoscaler.enabled",
+    "components/following-apps": ".Values.followingApps.enabled",
     "components/grafana": ".Values.dashboard.enabled",
     "components/high-availability": ".Values.highAvailability.enabled",
     "components/notifications": ".Values.notifications.enabled",

@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from homelab_api.names import ANNOTATION_FOLLOWS_MACHINE
 from homelab_api.schema import DURATION_PATTERN
 from homelab_api.v2alpha1 import GroupSpec
 from homelab_api.v2alpha1.demand import MAX_WAKE_NAMESPACES
@@ -115,6 +116,12 @@ VALUES = (
         "`NET_ADMIN`, and answers only for the IP addresses in `probes.allowed`.",
     ),
     *(value for value in _workload_values("wakeOnConnection.", "watcher") if not value.path.endswith(".affinity")),
+    ChartValue(
+        "followingApps.enabled",
+        False,
+        f"Scale Deployments and StatefulSets with the annotation `{ANNOTATION_FOLLOWS_MACHINE}` to zero while that "
+        "machine is off. The operator can then read all Deployments and StatefulSets.",
+    ),
     ChartValue(
         "wakeOnLan.enabled",
         False,

@@ -15,6 +15,7 @@ from homelab_autoscaler.doctor.migration import must_move
 from homelab_autoscaler.doctor.state import INVALID_TEST_FIELD
 from homelab_autoscaler.install.policies import default_policies
 from homelab_autoscaler.install.policies.agent import agent_policies
+from homelab_autoscaler.install.policies.apps import apps_policy
 from homelab_autoscaler.install.policies.slots import SLOT_POLICY_NAME
 from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_policies
 from homelab_autoscaler.install.policies.watcher import watcher_policy
@@ -161,6 +162,7 @@ def _missing_policies(state: DoctorState) -> list[str]:
         *default_policies(InstallNamespaces()),
         *(wake_on_lan_policies(InstallNamespaces()) if any(map(uses_wake_on_lan, state.slots)) else ()),
         *(agent_policies() if state.agent_pods else ()),
+        *([apps_policy(InstallNamespaces())] if state.has_following_apps else ()),
         *([watcher_policy()] if any(found and found.reason != WATCHER_DISABLED.reason for found in watched) else ()),
     ]
     expected_names = [*(policy.name for policy in expected), *state.action_accounts]

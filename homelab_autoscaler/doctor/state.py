@@ -16,12 +16,14 @@ from homelab_api.core.apps import Deployment
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import JsonObject, KubeModel, KubeObject, ResourceInfo
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.apps.app import APP_KINDS
+from homelab_autoscaler.apps.following import Following
 from homelab_autoscaler.demand.cluster import ClusterView
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
 from homelab_autoscaler.demand.pod_fit.rooms import expected_room
 from homelab_autoscaler.doctor.neighbours import Neighbours, read_neighbours
 from homelab_autoscaler.doctor.volumes import resolve_servers
-from homelab_autoscaler.install.lookup import find_operator_namespace, find_operator_nodes
+from homelab_autoscaler.install.lookup import find_operator_namespace, find_operator_nodes, operator_arguments
 from homelab_autoscaler.install.permissions import ACTION_ACCOUNTS, LEADER_LEASE, WEBHOOK_CONFIGURATION
 from homelab_autoscaler.install.roles import AUTOSCALER
 from homelab_autoscaler.lifecycle.other_controllers import FIVE_SPOT, HOMECLUSTER, ControllerDetector
@@ -32,6 +34,7 @@ from homelab_autoscaler.schedule.validation import K0SMOTRON
 from homelab_autoscaler.slot.node_slots import node_slots
 from homelab_autoscaler.slot.record import operator_only_annotations
 from homelab_autoscaler.util.sorting import natural_key
+from homelab_autoscaler.views.snapshot import list_if_served
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -139,6 +142,8 @@ class DoctorState:
         five_spot_controller: A message if the controller of finos/5-spot is known to run.
         five_spot_providers: The Deployments named `FIVE_SPOT_PROVIDER`, or None if they may not be read.
         workloads: The DaemonSets, and the pods on kept Nodes. None if they may not be read.
+        has_following_apps: Whether the operator has `--following-apps`, or None if its Deployment was not found.
+        following: The annotated workloads of all namespaces, or None if they or the slots may not be read.
         probes: The result of each slot's probe. `read_doctor_state` runs no probes and leaves this empty.
         activity_probes: The same for the activity checks of running machines.
         mac_probes: The result of each MAC address lookup, or None if the user did not request them.
@@ -171,6 +176,8 @@ class DoctorState:
     five_spot_controller: str | None = None
     five_spot_providers: Sequence[Deployment] | None = ()
     workloads: ClusterView | None = field(default_factory=lambda: ClusterView({}))
+    has_following_apps: bool | None = None
+    following: Following | None = field(default_factory=lambda: Following((), ()))
     probes: Sequence[tuple[Node, ProbeResult]] = ()
     activity_probes: Sequence[tuple[Node, ProbeResult]] = ()
     mac_probes: Sequence[tuple[Node, ProbeResult]] | None = None
@@ -212,6 +219,8 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
     capi_namespaces = {machine.namespace for machine in schedules or () if machine.spec.slot_ref is None}
     capi_namespaces -= {obj.namespace for obj in (*groups, *slots)}
     neighbours = read_neighbours(client) if slots else Neighbours()  # Can be slow, so it precedes the leader Lease.
+    arguments = _read_if_permitted(lambda: list(operator_arguments(client, target.operator_namespace))) or ()
+    following = _read_if_permitted(lambda: _read_following(client, arguments))
     return DoctorState(
         target=target,
         groups=groups,
@@ -220,6 +229,8 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
         reclaims=_read_if_permitted(lambda: list_in_pools(client, NodeReclaim, target)) or (),
         nodes=nodes,
         neighbours=neighbours,
+        has_following_apps="--following-apps" in arguments if arguments else None,
+        following=following,
         addresses=resolve_servers(neighbours.view, slots),
         local_clock_skew=local_clock_skew,
         crds=None if crds is None else {crd.name: crd for crd in crds},
@@ -274,6 +285,13 @@ def read_kept_workloads(client: Client, groups: Sequence[Group], slots: Sequence
         for pod in client.list(PodSummary, field_selector=f"spec.nodeName={name}").items
     ]
     return ClusterView({PodSummary: pods, DaemonSetSummary: client.list(DaemonSetSummary).items if kept else ()})
+
+
+def _read_following(client: Client, arguments: Sequence[str]) -> Following:
+    """Use the slots that the operator manages, which can be more than the user wants to check."""
+    flags = dict(argument.partition("=")[::2] for argument in arguments)
+    apps = [app for kind in APP_KINDS for app in list_if_served(client, kind, None) if app.is_annotated]
+    return Following(apps, list_if_served(client, Node, flags.get("--namespace") or None) if apps else ())
 
 
 def _list_schedules(client: Client, target: DoctorTarget) -> Sequence[ScheduledMachine]:

@@ -12,6 +12,7 @@ from homelab_autoscaler.install.permissions import (
     AGENT_PERMISSIONS,
     CLUSTER_API_PERMISSIONS,
     CONNECTION_PERMISSIONS,
+    FOLLOWING_APPS_PERMISSIONS,
     FORWARD_AUTH_PERMISSIONS,
     HOME_ASSISTANT_ACCOUNT,
     HOME_ASSISTANT_CLUSTER_PERMISSIONS,
@@ -177,6 +178,11 @@ def all_namespaces_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
 def cluster_api_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
     """Return the ClusterRole and binding for managing Cluster API machines."""
     return _grant_to_manager("cluster-api", CLUSTER_API_PERMISSIONS, _CLUSTER_WIDE, namespaces)
+
+
+def following_apps_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
+    """Return the ClusterRole and binding for scaling the apps that follow a machine."""
+    return _grant_to_manager("following-apps", FOLLOWING_APPS_PERMISSIONS, _CLUSTER_WIDE, namespaces)
 
 
 def kubeconfig_roles(namespaces: InstallNamespaces) -> list[JsonObject]:

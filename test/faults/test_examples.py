@@ -61,6 +61,17 @@ def add_running_machine(cluster, slot):
         cluster.set_power_script(command, name)
 
 
+def add_nas(cluster):
+    """Add the example's NAS, which is off, and a node for its clients."""
+    _, slot = read("nas/pool.yaml")
+    spec = MachineSpec("nas", NodeSpec("nas"), Behaviour(boot_seconds=20, stop_seconds=5, join_refused=True))
+    cluster.call_in_loop(lambda: cluster.room.fleet.add(spec))
+    for command in ("on", "off"):
+        cluster.set_power_script(command, "nas")
+    cluster.prober.addresses["nas"] = slot["spec"]["probe"]["tcpSocket"]["host"]
+    add_running_machine(cluster, {"metadata": {"name": "worker"}, "spec": {"kubernetesNodeName": "worker"}})
+
+
 def apply_pool(cluster, example):
     """Apply the pool while its machines are running, and check that they stay on at first."""
     bodies = read(f"{example}/pool.yaml")
@@ -160,14 +171,9 @@ def test_backup_that_outlasts_the_idle_timeout_finishes_before_the_power_off(clu
 def test_nas_wakes_for_its_nfs_volume_and_stays_on_during_a_copy(cluster):
     group, slot = read("nas/pool.yaml")
     (cron_job,) = read("nas/backup.yaml")
-    spec = MachineSpec("nas", NodeSpec("nas"), Behaviour(boot_seconds=20, stop_seconds=5, join_refused=True))
-    cluster.call_in_loop(lambda: cluster.room.fleet.add(spec))
-    for command in ("on", "off"):
-        cluster.set_power_script(command, "nas")
-    cluster.prober.addresses["nas"] = slot["spec"]["probe"]["tcpSocket"]["host"]
+    add_nas(cluster)
     pod = cron_job["spec"]["jobTemplate"]["spec"]["template"]["spec"]
     pod["volumes"][0] = {"name": "data", "nfs": {"server": "other.lan", "path": "/"}}
-    add_running_machine(cluster, {"metadata": {"name": "worker"}, "spec": {"kubernetesNodeName": "worker"}})
     create(cluster, group, slot, cron_job)
     shares = "\n".join(describe_shares(cluster.client, Node.from_json(slot), ""))
     assert "uses them:\n  nas.example.com: cronjob/default/nightly\n" in shares
@@ -183,6 +189,28 @@ def test_nas_wakes_for_its_nfs_volume_and_stays_on_during_a_copy(cluster):
     assert cluster.commands("nas") == ["on"]
     cluster.scripts.use["nas"].program = ""
     wait_for_power(cluster, "off", "nas")
+
+
+@pytest.mark.exhaustive
+def test_media_server_wakes_the_nas_while_keda_runs_it(cluster):
+    add_nas(cluster)
+    create(cluster, *read("nas/pool.yaml"))
+    claim, deployment, service = read("nas/apps/jellyfin.yaml")
+    claim["spec"]["volumeName"], deployment["spec"]["replicas"] = "config", 0  # the sandbox has no provisioner
+    volume = {"capacity": {"storage": "20Gi"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/config"}}
+    create(cluster, {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "config"}, "spec": volume})
+    create(cluster, claim, deployment, service)
+    route, scaler, ingress = read("nas/apps/jellyfin-keda.yaml")
+    assert route["spec"]["target"] == {"service": objects.name(service), "port": service["spec"]["ports"][0]["port"]}
+    assert route["spec"]["rules"][0]["hosts"] == [ingress["spec"]["rules"][0]["host"]]
+    target = f"/apis/apps/v1/namespaces/default/deployments/{scaler['spec']['scaleTargetRef']['name']}"
+
+    for field, power in (("maxReplicaCount", "up"), ("minReplicaCount", "off")):
+        run_sync(cluster.plane.server.local().patch(target, {"spec": {"replicas": scaler["spec"][field]}}, MERGE_PATCH))
+        wait_for_power(cluster, power, "nas")
+        cluster.run(900)
+        assert cluster.power("nas") == power
+    assert cluster.commands("nas") == ["on", "off"]
 
 
 def test_gaming_pc_wakes_for_a_job_and_is_never_powered_off_while_its_owner_has_it(cluster):

@@ -33,6 +33,11 @@ rules:
   - apiGroups: [spotschedules.5spot.finos.org]
     resources: [prometheusspotschedules, timebasedspotschedules]
     verbs: [list]
+  {{- if .Values.followingApps.enabled }}
+  - apiGroups: [apps]
+    resources: [deployments, statefulsets]
+    verbs: [list]
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

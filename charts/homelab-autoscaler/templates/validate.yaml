@@ -69,12 +69,28 @@
   {{- if and $owned (not $.Values.crds.enabled) (ne (get $annotations "helm.sh/resource-policy") "keep") }}
     {{- fail "crds.enabled=false would delete the CRDs and all of their objects, because the release has crds.keep=false. First upgrade the installed version with --set crds.keep=true." }}
   {{- end }}
-  {{- if and $.Release.IsUpgrade (not $.Values.allNamespaces.enabled) }}
+  {{- $flags := list }}
+  {{- if $.Release.IsUpgrade }}
     {{- $manager := lookup "apps/v1" "Deployment" $.Release.Namespace (include "homelab-autoscaler.fullname" $) }}
-    {{- $flags := list }}
     {{- range dig "spec" "template" "spec" "containers" list $manager }}
       {{- $flags = concat $flags (.args | default list) }}
     {{- end }}
+  {{- end }}
+  {{- if and (has "--following-apps" $flags) (not $.Values.followingApps.enabled) }}
+    {{- $commands := list }}
+    {{- range $kind := list "Deployment" "StatefulSet" }}
+      {{- range (lookup "apps/v1" $kind "" "").items }}
+        {{- $count := dig "metadata" "annotations" "infra.homecluster.dev/stopped-replicas" "" . }}
+        {{- if and (regexMatch "^[1-9][0-9]*$" $count) (not .spec.replicas) }}
+          {{- $commands = append $commands (printf "kubectl scale %s %s -n %s --replicas=%s" (lower $kind) .metadata.name .metadata.namespace $count) }}
+        {{- end }}
+      {{- end }}
+    {{- end }}
+    {{- with $commands }}
+      {{- fail (printf "followingApps.enabled=false would leave stopped apps at zero replicas. Run `homelab-autoscaler on MACHINE --wait` for their machines, and upgrade again when the apps run. Or start them yourself: %s" (join "; " .)) }}
+    {{- end }}
+  {{- end }}
+  {{- if and $.Release.IsUpgrade (not $.Values.allNamespaces.enabled) }}
     {{- if not (has (print "--namespace=" $pools) $flags) }}
       {{- range (lookup "infra.homecluster.dev/v2alpha1" "Node" "" "").items }}
         {{- $namespace := .metadata.namespace }}

@@ -87,6 +87,8 @@ class HarnessCluster:
 
     # On a busy machine a simulated kubelet can be seconds late. That must not count as a missing heartbeat.
     timings = replace(Timings().scaled(TIME_FACTOR), node_grace=4.0)
+    simulates_controllers = True
+    """False if a subclass starts the real kube-controller-manager."""
 
     def __init__(
         self,
@@ -106,7 +108,9 @@ class HarnessCluster:
         """
         self._folder = folder
         self._room = MachineRoom()
-        simulators = SimulatorOptions(timings=self.timings, companions=(self._room, *companions))
+        simulators = SimulatorOptions(
+            timings=self.timings, controllers=self.simulates_controllers, companions=(self._room, *companions)
+        )
         self._assets = None if embedded else real_assets()
         self._cluster = (
             AttachedCluster(self._assets, simulators)

@@ -140,6 +140,7 @@ def test_healthy_cluster_passes_every_check(healthy):
     results = run_checks(healthy)
     assert [entry for entry in results if entry.status is not CheckOutcome.PASS] == []
     assert {entry.check for entry in results} == set(DoctorCheck) - {
+        DoctorCheck.FOLLOWING_APPS,
         DoctorCheck.LONGHORN,
         DoctorCheck.DAEMON_SETS,
         DoctorCheck.DESCHEDULER,

@@ -75,6 +75,9 @@ spec:
             {{- if .Values.clusterAutoscaler.enabled }}
             - '--autoscaler={{ .Release.Namespace }}/homelab-cluster-autoscaler'
             {{- end }}
+            {{- if .Values.followingApps.enabled }}
+            - --following-apps
+            {{- end }}
             {{- if .Values.notifications.enabled }}
             - --notify-url-file=/etc/notify/url
             {{- end }}

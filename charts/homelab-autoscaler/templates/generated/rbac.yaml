@@ -655,8 +655,8 @@ spec:
           - nodeclaims/status
         scope: '*'
   validations:
-    - expression: 'oldObject != null || !(object.spec.request.call in [''Script'', ''Wake'', ''PowerTest'', ''Adopt'', ''ManualPowerOn'', ''Schedule'', ''Connection'', ''WakeOnDemand'', ''Dependency'', ''Rollout'', ''Maintenance''])'
-      message: 'only the operator can set spec.request.call to one of Script, Wake, PowerTest, Adopt, ManualPowerOn, Schedule, Connection, WakeOnDemand, Dependency, Rollout, Maintenance. Use "Manual"'
+    - expression: 'oldObject != null || !(object.spec.request.call in [''Script'', ''Wake'', ''PowerTest'', ''Adopt'', ''ManualPowerOn'', ''Schedule'', ''Connection'', ''Timetable'', ''WakeOnDemand'', ''Dependency'', ''Rollout'', ''Maintenance''])'
+      message: 'only the operator can set spec.request.call to one of Script, Wake, PowerTest, Adopt, ManualPowerOn, Schedule, Connection, Timetable, WakeOnDemand, Dependency, Rollout, Maintenance. Use "Manual"'
       reason: Forbidden
     - expression: 'oldObject != null || object.spec.request.call in [''Manual'', ''IncreaseSize''] || variables.mayForce'
       message: 'you are not allowed to write a spec.request.call other than "Manual" or "IncreaseSize". Grant the RBAC verb "force" on "nodeclaims", for example with the ClusterRole homelab-autoscaler-admin'
@@ -1794,6 +1794,9 @@ spec:
     - expression: '!(''infra.homecluster.dev/connection-record'' in variables.after) || ''infra.homecluster.dev/connection-record'' in variables.before && variables.before[''infra.homecluster.dev/connection-record''] == variables.after[''infra.homecluster.dev/connection-record'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/connection-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/following-apps'' in variables.after) || ''infra.homecluster.dev/following-apps'' in variables.before && variables.before[''infra.homecluster.dev/following-apps''] == variables.after[''infra.homecluster.dev/following-apps'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/following-apps. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
     - expression: '!(''infra.homecluster.dev/host-record'' in variables.after) || ''infra.homecluster.dev/host-record'' in variables.before && variables.before[''infra.homecluster.dev/host-record''] == variables.after[''infra.homecluster.dev/host-record'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/host-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
@@ -1803,11 +1806,17 @@ spec:
     - expression: '!(''infra.homecluster.dev/remembered-node'' in variables.after) || ''infra.homecluster.dev/remembered-node'' in variables.before && variables.before[''infra.homecluster.dev/remembered-node''] == variables.after[''infra.homecluster.dev/remembered-node'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/remembered-node. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/responder'' in variables.after) || ''infra.homecluster.dev/responder'' in variables.before && variables.before[''infra.homecluster.dev/responder''] == variables.after[''infra.homecluster.dev/responder'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/responder. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
     - expression: '!(''infra.homecluster.dev/rollout-record'' in variables.after) || ''infra.homecluster.dev/rollout-record'' in variables.before && variables.before[''infra.homecluster.dev/rollout-record''] == variables.after[''infra.homecluster.dev/rollout-record'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/rollout-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
     - expression: '!(''infra.homecluster.dev/shutdown-progress'' in variables.after) || ''infra.homecluster.dev/shutdown-progress'' in variables.before && variables.before[''infra.homecluster.dev/shutdown-progress''] == variables.after[''infra.homecluster.dev/shutdown-progress'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/shutdown-progress. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/timetable-record'' in variables.after) || ''infra.homecluster.dev/timetable-record'' in variables.before && variables.before[''infra.homecluster.dev/timetable-record''] == variables.after[''infra.homecluster.dev/timetable-record'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/timetable-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
     - expression: '!(''infra.homecluster.dev/wake-backoff'' in variables.after) || ''infra.homecluster.dev/wake-backoff'' in variables.before && variables.before[''infra.homecluster.dev/wake-backoff''] == variables.after[''infra.homecluster.dev/wake-backoff'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/wake-backoff. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
