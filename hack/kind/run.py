@@ -222,7 +222,8 @@ def set_up_guest(engine: str, options: argparse.Namespace, stack: contextlib.Exi
     guest.create_image_disk(options.node_image, IMAGE)
     stack.enter_context(cluster(options))
     guest.boot(options.guest, options.folder / "console.log")
-    prepare_nodes(engine, [], [IMAGE, "localhost/homelab-e2e-restic:e2e"])  # From vm/restic.sh.
+    clients = [f"localhost/homelab-e2e-{name}:e2e" for name in ("libnfs", "restic")]  # From vm/images.sh.
+    prepare_nodes(engine, [], [IMAGE, *clients])
     guest.join(CONTROL_PLANE, network_setting(engine, CONTROL_PLANE, "IPAddress"))
     url = stack.enter_context(power_endpoint(engine, [f"--engine={guest.POWER}", f"{guest.NAME}={guest.MAC}"], None))
     values = str(guest.FILES / "values.yaml")

@@ -101,7 +101,7 @@ guest=$OFFLINE_CACHE/guest-$(cat - "$here/../vm/build.sh" <<<"$node_image" | sha
 [ -z "$vm" ] || set -- --guest="$guest" "$@"
 unshare --mount "$here/build.sh" "$python" "$node_image" "$autoscaler_image" "$@"
 [ -z "$vm" ] || [ -d "$guest" ] || unshare --mount "$here/../vm/build.sh" "$node_image" "$guest"
-[ -z "$vm" ] || unshare --mount "$here/../vm/restic.sh"
+[ -z "$vm" ] || unshare --mount "$here/../vm/images.sh"
 if [[ " $* " == *" --publish "* ]]; then
   # `make install` runs pipx, which cannot reach a package index from the cluster's network.
   wheels=$OFFLINE_CACHE/wheels

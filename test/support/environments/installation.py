@@ -42,18 +42,12 @@ class Installation:
         """Return the paths of the installation's namespaces and CRDs that exist."""
         return [path for path in self._paths if self._cluster.get(path)]
 
-    def install(
-        self,
-        *,
-        image: str | None = None,
-        host_access: bool = False,
-        ups_server: str = "",
-        mqtt_broker: str = "",
-        web_ui: bool = False,
-        force: bool = False,
-    ) -> None:
-        """Install or upgrade, and wait for a leader. Without `force`, an unchanged release is not applied again."""
-        release = Release(image or self._env.image, host_access, ups_server, mqtt_broker, web_ui)
+    def install(self, *, image: str | None = None, force: bool = False, **options) -> None:
+        """Install or upgrade, and wait for a leader. Without `force`, an unchanged release is not applied again.
+
+        `options` are fields of `Release`.
+        """
+        release = Release(image or self._env.image, **options)
         if force or self._history[-1:] != [release]:
             self.past_logs |= self._cluster.logs(OPERATOR_NAMESPACE)
             self._history.append(release)

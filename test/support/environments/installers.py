@@ -40,6 +40,10 @@ class Release:
     """The URL of the broker for the Home Assistant bridge."""
     web_ui: bool = False
     """Whether to expose the web UI with a sign-in."""
+    following_apps: bool = False
+    """Whether the operator may scale the apps that follow a machine."""
+    allowed_probe: str = ""
+    """An address that the operator may probe."""
 
 
 def kustomize_patch(kind: str, name: str, *values: tuple[str, object]) -> dict:
@@ -70,6 +74,8 @@ class Helm:
             "wakeOnLan": {"enabled": release.host_access},
             "ups": {"servers": [{"address": release.ups_server}] if release.ups_server else []},
             "webUI": {"enabled": release.web_ui},
+            "followingApps": {"enabled": release.following_apps},
+            "probes": {"allowed": [release.allowed_probe] if release.allowed_probe else []},
             "homeAssistant": {"broker": release.mqtt_broker},
             "clusterAutoscaler": {
                 "enabled": True,
@@ -145,10 +151,13 @@ class Kustomize:
             components.append(config / "components/home-assistant")
         if release.web_ui:
             components.append(config / "components/web-ui")
+        if release.following_apps:
+            components.append(config / "components/following-apps")
         if self._env.component:
             components.append(self._env.component)
         image = (f"{CONTAINER}/image", release.image)
-        flags = [(f"{CONTAINER}/args/-", f"--ups-server={release.ups_server}")] if release.ups_server else []
+        addresses = {"--ups-server": release.ups_server, "--allowed-probe": release.allowed_probe}
+        flags = [(f"{CONTAINER}/args/-", f"{flag}={address}") for flag, address in addresses.items() if address]
         broker = (f"{CONTAINER}/args/-", f"--broker={release.mqtt_broker}")
         autoscaler = kustomize_patch(
             "Deployment",
