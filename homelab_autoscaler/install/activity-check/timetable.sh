@@ -23,7 +23,8 @@ check_timetable() {
       # shellcheck disable=SC2181 # In a condition, `set -e` has no effect.
       [ $? = 0 ] || printf 'failed\t%s\n' "$list"
     } | while IFS= read -r record; do printf '%.4000s\n' "$record"; done & # Whole lines do not mix in the pipe.
-  done | awk -F '\t' -v year="$(date +%Y)" -v ignored="$ignored_tasks" "$SCHEDULE_FUNCTIONS$TIMETABLE_PROGRAM"
+  done | awk -F '\t' -v year="$(date +%Y)" -v ignored="$ignored_tasks" -v may_fail="$ignore_traffic" \
+    "$SCHEDULE_FUNCTIONS$TIMETABLE_PROGRAM"
 }
 
 # shellcheck disable=SC2016 # This is awk.
@@ -106,6 +107,7 @@ $1 == "failed" {
   is_incomplete = 1
   gsub(/_/, " ", $2)
   report("incomplete cannot list the " $2 ". If that repeats, check the service that runs them")
+  if (!may_fail) print "unknown: cannot list the " $2 ", so a task may be running. Check the service that runs them"
 }
 END {
   for (task in from_crontab) make_name_unique(task)

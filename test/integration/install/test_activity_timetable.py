@@ -341,7 +341,7 @@ def test_truenas_task_is_use_while_its_job_runs(machine):
 
 @exhaustive
 @pytest.mark.parametrize("fault", ["exit 1", "echo nonsense", "exec sleep 1d"])
-def test_failed_list_hides_no_other_task_and_does_not_change_the_answer(machine, fault):
+def test_failed_list_hides_no_other_task_and_delays_only_an_ordinary_power_off(machine, fault):
     install_truenas(machine)
     machine.run(f"sed -i s/^LIST_TIME_LIMIT=.*/LIST_TIME_LIMIT=1/ {CHECK}")
     machine.write("/usr/local/bin/midclt", f"#!/bin/sh\n{fault}")
@@ -349,6 +349,7 @@ def test_failed_list_hides_no_other_task_and_does_not_change_the_answer(machine,
     assert timetable.is_incomplete
     assert Task("cronjob-1", "0 2 * * 0") in timetable.tasks
     assert machine.answer(STANDALONE) == "idle"
+    assert re.match(r"unknown: cannot list the truenas \w+, so a task may be running", machine.answer("--counters"))
 
 
 @exhaustive
