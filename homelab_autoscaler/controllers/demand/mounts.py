@@ -38,7 +38,7 @@ class WatchedMounts(Mounts):
         """
         if slot.spec.probe is None:
             needs = self._read_needs(slot, uncached=False)
-            return sorted({pod.state.node_name for pod in needs.mounts(slot)}) if needs else []
+            return sorted(_mounting_nodes(needs, slot)) if needs else []
         known = self._nodes.get(slot.uid) if self._workloads.find_failure() is None else None
         return sorted(self._workloads.node_names() if known is None else known)
 
@@ -56,7 +56,7 @@ class WatchedMounts(Mounts):
     def remember(self, view: ClusterView, needs: MachineNeeds) -> None:
         """Remember each node with a mount until it is off, because its drain removes the pods earlier."""
         self._nodes = {
-            slot.uid: {pod.state.node_name for pod in needs.mounts(slot)}
+            slot.uid: _mounting_nodes(needs, slot)
             | {name for name in self._earlier_nodes(view, slot) if not needs.is_presumed_off(name)}
             for slot in view.all(Node)
             if slot.spec.probe
@@ -73,3 +73,8 @@ class WatchedMounts(Mounts):
             return self._nodes[slot.uid]
         # After a restart in a power cut, any node may have been drained already.
         return self._workloads.node_names() if find_power_cut(view.group_of(slot)) else ()
+
+
+def _mounting_nodes(needs: MachineNeeds, slot: Node) -> set[str]:
+    pods = (*needs.mounts(slot), *needs.following_pods(slot))
+    return {pod.state.node_name for pod in pods} - {slot.spec.kubernetes_node_name}

@@ -25,7 +25,7 @@ from virtual.queries import job_commands
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api.core import Pod
-from homelab_api.v2alpha1 import Node
+from homelab_api.v2alpha1 import Call, Node
 from homelab_autoscaler.apps.app import StatefulSetApp
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.following_apps import FollowingApps
@@ -330,6 +330,17 @@ def test_power_cut_stops_the_app_first_but_does_not_wait_for_ever(cluster, stop_
     cluster.ups.report(MAINS)
     cluster.until("the app is back", lambda: app.state == (1, None), 600, step=10)
     assert cluster.power() == "up"
+
+
+@exhaustive
+def test_in_a_power_cut_the_machine_outlasts_the_node_on_which_its_app_does_not_stop(cluster):
+    cluster.apply_group(**POOL, ups=UPS_SPEC)
+    cluster.add_machine("worker", boot_seconds=5, stop_seconds=40)
+    cluster.claim_and_wait_until_ready("worker", call=Call.MANUAL)
+    running_app(cluster, stop_seconds=600, pod={"nodeName": "node-worker"})
+    cluster.ups.report(LOW_BATTERY)
+    cluster.until("the command", lambda: job_commands(cluster) == ["off"], 400)
+    assert cluster.power("worker") == "off"
 
 
 @exhaustive
