@@ -11,12 +11,19 @@ metadata:
   namespace: ollama
 data:
   default.conf: |
+    map $http_upgrade $connection_upgrade {
+      default upgrade;
+      '' close;
+    }
     server {
       listen 8080;
       client_max_body_size 0;  # images and model files are large
       location / {
         proxy_pass http://192.0.2.71:11434;  # your GPU machine
         proxy_http_version 1.1;
+        proxy_set_header Host $http_host;
+        proxy_set_header Upgrade $http_upgrade;  # for WebSockets
+        proxy_set_header Connection $connection_upgrade;
         proxy_buffering off;  # send each token immediately
         proxy_request_buffering off;
         proxy_read_timeout 30m;  # loading a model takes time
