@@ -18,6 +18,7 @@ trap 'fail "The script was interrupted."' HUP INT TERM
 # An appliance resets its users and most of its files at a boot or an update, except for $folder.
 inspect_machine() {
   [ "$(id -u)" = 0 ] || fail 'This script needs root. Log in as root, or install sudo.'
+  for program in awk base64 gzip sha256sum; do has $program || fail "Install $program."; done
   folder='' power_off='' wake_on_lan_setting=''
   if has midclt; then # TrueNAS
     folder=/root/homelab-autoscaler power_off="$(command -v midclt) call system.shutdown homelab-autoscaler"
@@ -81,7 +82,16 @@ write_file() {
     fail "The user $user cannot write $1. Check its owner, and that the disk is neither full nor read-only."
 }
 
-sshd_setting() { sshd -T -C "user=$user,host=,addr=" 2>/dev/null | sed -n "s/^$1 //p"; }
+# Reads the settings for $user. Dropbear has none. OpenSSH prints their names in lower or mixed case.
+read_sshd_settings() {
+  sshd_settings=''
+  if ! has sshd && has dropbear; then return; fi
+  has sshd || fail 'The program sshd was not found, so its settings cannot be checked. Link it into /usr/sbin.'
+  sshd_settings=$(sshd -T -C "user=$user,host=,addr=" | awk '{ $1 = tolower($1); print }')
+  [ -n "$(sshd_setting port)" ] || fail 'The command "sshd -T" printed no settings, so they cannot be checked.'
+}
+
+sshd_setting() { printf '%s\n' "$sshd_settings" | sed -n "s/^$1 //p"; }
 
 # Usage: matches_any PATTERNS NAMES
 matches_any() (
@@ -117,7 +127,8 @@ select_key() {
   key=$1 user=$2 step="set up the user $2"
   key_data=$(echo "$key" | cut -d ' ' -f 2)
   case $user in -* | *[!A-Za-z0-9._@-]*) fail 'The name has unusual characters. Choose another user.' ;; esac
-  if [ $# = 3 ] && ! can_have_user && [ -z "$(user=root && login_problem)" ]; then
+  read_sshd_settings
+  if [ $# = 3 ] && ! can_have_user && [ -z "$(user=root && read_sshd_settings && login_problem)" ]; then
     # init must not find the key on an account that disappears later.
     if [ -n "$is_appliance" ] && id "$user" >/dev/null 2>&1; then write_key ''; fi
     echo "This machine cannot use the user $user, so its key is restricted for root instead."
@@ -128,6 +139,7 @@ select_key() {
     if [ -n "$is_appliance" ] || ! has useradd; then fail "Create $user manually, or let the slot use root."; fi
     useradd --system --create-home --shell /bin/sh --password '*' "$user"
   fi
+  read_sshd_settings # The user or its groups may have changed.
   problem=$(login_problem)
   [ -z "$problem" ] || fail "The settings of sshd do not let $user log in. $problem"
   case $(sshd_setting forcecommand) in
@@ -220,7 +232,8 @@ allow_commands() {
 
 # Records that the key now refuses other commands. Without a fresh record, init only tries the login.
 write_receipt() {
-  if [ -n "$(sshd_setting port)" ] && ! grep -Rhis '^[[:space:]]*ForceCommand' /etc/ssh | grep -qv internal-sftp; then
+  forced=$(grep -Rhis '^[[:space:]]*ForceCommand' /etc/ssh /usr/etc/ssh | grep -v internal-sftp || true)
+  if [ -n "$sshd_settings" ] && [ -z "$forced" ]; then
     (text="$user $key $(date +%s)" user=root && write_file "$RECEIPT" 644 "$text")
   fi
 }
@@ -228,7 +241,6 @@ write_receipt() {
 # Installs the compressed script from standard input.
 install_check() {
   step='install the activity check' user=root
-  for program in base64 gzip; do has $program || fail "Install $program."; done
   text=$(base64 -d | gzip -d) || fail 'The pasted text is damaged. Copy it again.'
   settings=${folder:-/etc/homelab-autoscaler} script=${folder:-${CHECK%/*}}/${CHECK##*/}
   require_root_path "$settings/activity.d"
@@ -262,6 +274,25 @@ allow_check() {
 
 show_counters() {
   sh "$script" --measure </dev/null || echo "Warning: Cannot measure the machine's load. Try: sh $script --measure"
+}
+
+# Fails if the machine would boot without SSH or without its shares.
+require_autostart() {
+  step='confirm that SSH and the shares start at boot' manual=''
+  if has midclt; then
+    for service in ssh:SSH cifs:SMB nfs:NFS iscsitarget:iSCSI; do
+      entry=$(midclt call service.query "[[\"service\", \"=\", \"${service%:*}\"]]" </dev/null | tr -d ' \n')
+      case $entry in
+        *'"enable":true'*) ;;
+        *'"state":"RUNNING"'*) manual="${manual:+$manual, }${service#*:}" ;;
+        *'"enable":false'*) ;;
+        *) fail "TrueNAS did not report whether ${service#*:} starts at boot. Try: midclt call service.query" ;;
+      esac
+    done
+    [ -z "$manual" ] || fail "Under System > Services, turn on Start Automatically for $manual."
+  elif [ -e /etc/unraid-version ] && ! grep -Eqs '^startArray="?yes' /boot/config/disk.cfg; then
+    fail 'The array does not start at boot. Under Settings > Disk Settings, set "Enable auto start" to Yes.'
+  fi
 }
 
 enable_wake_on_lan() {

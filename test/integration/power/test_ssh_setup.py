@@ -7,11 +7,17 @@ import shlex
 import asyncssh
 import pytest
 import released
-from devices.appliances import APPLIANCES, Proxmox, Synology, TrueNas
+from devices.appliances import APPLIANCES, Proxmox, Synology, TrueNas, Unraid
 from devices.openssh import FreshMachine, OpenSshMachine
 
 from homelab_autoscaler.install.activity_script import read_check_script
-from homelab_autoscaler.install.machine_setup import activity_check_commands, as_root_block, as_script, ssh_commands
+from homelab_autoscaler.install.machine_setup import (
+    AUTOSTART_COMMANDS,
+    activity_check_commands,
+    as_root_block,
+    as_script,
+    ssh_commands,
+)
 from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
 from homelab_autoscaler.power.result import ExitCode
 
@@ -31,6 +37,11 @@ HARMLESS_INHIBITORS = (
     ("shutdown:sleep", "editor", "does not apply to root", "block-weak"),
 )
 APT, PLAYER = ("shutdown", "APT", "installing packages", "block"), ("sleep:idle", "player", "playing", "block")
+KEYWORDS = "Port AllowUsers AllowGroups DenyUsers DenyGroups PermitRootLogin ForceCommand AuthorizedKeysFile"
+MIXED_CASE = (
+    f"""/usr/local/sbin/real-sshd "$@" | sed '{"; ".join(f"s/^{word} /{word} /i" for word in KEYWORDS.split())}'"""
+)
+"""As OpenSSH 10.4 prints them. See dump_config in its servconf.c."""
 OLD_KEY_COMMANDS = {
     "": "case $SSH_ORIGINAL_COMMAND in *set?--?systemctl?poweroff*) LIST exec sudo -n systemctl poweroff;; esac; "
     "echo This key can only power off.",
@@ -49,6 +60,12 @@ def host(tmp_path):
 
 def prepare(host, commands, code=0):
     return host.set_up(as_script(commands), code)
+
+
+def replace_sshd(host, script):
+    """Change what the set-up script finds as sshd. The running server stays the same."""
+    host.set_up(f"""install /dev/stdin /usr/local/sbin/sshd <<'END'\n#!/bin/sh\n{script}\nEND
+        cp /usr/sbin/sshd /usr/local/sbin/real-sshd; mount --bind /usr/local/sbin/sshd /usr/sbin/sshd""")
 
 
 def both_keys(host):
@@ -220,10 +237,55 @@ def test_user_of_the_check_has_no_other_sudo_permission(host):
         ("AuthorizedKeysFile /etc/keys/%u .ssh/authorized_keys", None, "from another file"),
     ],
 )
-def test_settings_of_sshd_decide_which_user_gets_the_key(host, config, home, output):
+@pytest.mark.parametrize("has_mixed_case", [False, True])
+def test_settings_of_sshd_decide_which_user_gets_the_key(host, config, home, output, has_mixed_case):
+    if has_mixed_case:
+        replace_sshd(host, MIXED_CASE)
     host.set_up(f"echo '{config}' >>/mnt/sshd_config")
     assert output in prepare(host, activity_check_commands("homelab-check", host.public_key()), 0 if home else 1)
     assert host.set_up("find /home /root -name authorized_keys") == (f"{home}/.ssh/authorized_keys\n" if home else "")
+
+
+@exhaustive
+@pytest.mark.parametrize(
+    ("change", "output"),
+    [
+        ("echo 'NoSuchSetting 1' >>/mnt/sshd_config", "(?s)NoSuchSetting.*printed no settings"),
+        ("mount --bind /bin/true /usr/sbin/sshd", "printed no settings"),
+        ("mount --bind /dev/null /usr/bin/sha256sum", "Install sha256sum"),
+    ],
+)
+def test_program_without_output_stops_the_script_before_it_adds_a_key(host, change, output):
+    host.set_up(change)
+    assert re.search(output, prepare(host, both_keys(host), 1))
+    assert host.set_up("find /home /root -name authorized_keys") == ""
+
+
+@exhaustive
+def test_machine_without_openssh_needs_dropbear(host):
+    host.set_up("mount --bind /dev/null /usr/sbin/sshd")
+    assert prepare(host, ssh_commands({}, host.public_key())) == COMPLETE
+    host.set_up("mount --bind /dev/null /usr/sbin/dropbear")
+    assert "sshd was not found" in prepare(host, ssh_commands({}, host.public_key()), 1)
+
+
+@exhaustive
+@pytest.mark.parametrize(
+    ("kind", "change", "fix"),
+    [
+        (TrueNas, "sed -i '/^ssh/s/true/false/' /root/services", "turn on Start Automatically for SSH."),
+        (TrueNas, "sed -i 's/true/false/' /root/services", "for SSH, SMB."),
+        (TrueNas, ": >/root/services", "did not report whether SSH starts at boot"),
+        (Unraid, "sed -i s/yes/no/ /boot/config/disk.cfg", 'set "Enable auto start" to Yes'),
+        (Unraid, "rm /boot/config/disk.cfg", 'set "Enable auto start" to Yes'),
+    ],
+)
+def test_appliance_that_boots_without_ssh_or_shares_is_reported_with_the_fix(tmp_path, kind, change, fix):
+    with kind(tmp_path) as host:
+        assert prepare(host, AUTOSTART_COMMANDS) == COMPLETE
+        host.set_up(change)
+        assert fix in prepare(host, AUTOSTART_COMMANDS, 1)
+        assert host.commands() == []
 
 
 @exhaustive

@@ -84,13 +84,24 @@ class TrueNas(Appliance):
     """TrueNAS 25.10. /root is noexec too, which is stricter than the original.
 
     Sources: truenas_install/fhs.py in https://github.com/truenas/scale-build for the datasets. In
-    https://github.com/truenas/middleware, etc_files/local/sudoers.mako and plugins/system/lifecycle.py.
+    https://github.com/truenas/middleware, etc_files/local/sudoers.mako, plugins/system/lifecycle.py and
+    api/v25_10_0/service.py. The file /root/services has each service's name, `enable` and `state`.
     """
 
     kept, has_admin = "root home", True
     traits = """
     add_admin
-    fake /usr/bin/midclt midclt
+    [ -e /root/services ] || printf '%s\\n' 'ssh true RUNNING' 'cifs true RUNNING' \\
+      'nfs false STOPPED' 'iscsitarget false STOPPED' >/root/services
+    install /dev/stdin /usr/bin/midclt <<'END'
+#!/bin/sh
+case $2 in
+  system.shutdown) exec /mnt/off.sh midclt "$@" ;;
+  service.query) grep "^$(echo "$3" | cut -d '"' -f 6) " /root/services |
+    xargs -r printf '[{"id": 1, "service": "%s", "enable": %s, "state": "%s", "pids": []}]\\n' ;;
+  *) echo '[]' ;;
+esac
+END
     printf '%s\\n' 'root ALL=(ALL:ALL) ALL' 'admin ALL=(ALL) ALL' 'Defaults log_subcmds' >/etc/sudoers
     for folder in /usr /usr/local; do mount -o remount,bind,ro $folder; done
     for folder in /home /root; do mount -o remount,bind,noexec $folder; done
@@ -104,7 +115,8 @@ class Unraid(Appliance):
     """Unraid 7. The flash drive is noexec here instead of FAT without execute permissions.
 
     Sources: etc/rc.d/rc.S, emhttp/plugins/dynamix/UserEdit.page and emhttp/plugins/dynamix/include/Boot.php in
-    https://github.com/unraid/webgui. The link /root/.ssh is known only from users' reports.
+    https://github.com/unraid/webgui. The link /root/.ssh is known only from users' reports. DiskSettings.page and
+    Unraid's manual describe `startArray`.
     """
 
     kept, has_systemd = "boot", False
@@ -114,6 +126,7 @@ class Unraid(Appliance):
     fake /usr/sbin/poweroff poweroff
     allow_root /boot/config/ssh/root/authorized_keys
     ln -s /boot/config/ssh/root /root/.ssh
+    [ -e /boot/config/disk.cfg ] || printf 'startArray="yes"\\r\\n' >/boot/config/disk.cfg
     chmod 700 /boot
     mount -o remount,bind,noexec /boot
     """
