@@ -16,10 +16,11 @@ metadata:
   labels: {infra.homecluster.dev/group: storage}
 spec:
   probe:
-    tcpSocket: {host: 192.0.2.51, port: 22}
+    tcpSocket: {host: 192.0.2.51, port: 445}  # not SSH, which firewalls often limit
     aliases: [nas.example.com]  # other names that volumes use for the NAS
   wakeOnConnection:
     ports: [22, 445, 8096]  # SSH, SMB and Jellyfin
+  minOffTime: 30s  # some boards do not boot right after a power-off
   watts: {idle: 45, standby: 2}
   power:
     startup:

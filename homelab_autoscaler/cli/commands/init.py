@@ -14,9 +14,11 @@ from homelab_autoscaler.cli.init.answers import Flags, Terminal
 from homelab_autoscaler.cli.init.autoscaling import Autoscaling
 from homelab_autoscaler.cli.init.credentials import Credentials
 from homelab_autoscaler.cli.init.dry_run import describe_savings
+from homelab_autoscaler.cli.init.helm_values import HelmSetup
 from homelab_autoscaler.cli.init.installation import Installation
 from homelab_autoscaler.cli.init.run import DEFAULT_POOL, Init, InitOptions
 from homelab_autoscaler.cli.init.settings import Session
+from homelab_autoscaler.cli.init.ssh_limit import SshLimit
 from homelab_autoscaler.cli.init.wake_ports import parse_wake_ports_flag
 from homelab_autoscaler.cli.init.watts import parse_watts_flags
 from homelab_autoscaler.cli.power_probe import PROBE_TIMEOUT
@@ -37,8 +39,8 @@ def init(
         str | None,
         typer.Option(
             metavar="HOST[:PORT]",
-            help="Add a standalone machine, which is not a node. The operator probes this TCP port, by default 22, "
-            "to see whether the machine is on. An HTTP URL also works.",
+            help="Add a standalone machine, which is not a node. The operator probes this TCP port or HTTP URL to see "
+            "whether the machine is on. By default, it probes a service that is running, or else SSH.",
         ),
     ] = None,
     wake_ports: Annotated[
@@ -134,6 +136,14 @@ def init(
         bool,
         typer.Option("--print-secrets", help="Print new Secrets to stdout, for SOPS or kubeseal. Do not create them."),
     ] = False,
+    yes: Annotated[
+        bool,
+        typer.Option(
+            "--yes",
+            "-y",
+            help="Set the Helm values that a machine needs without asking. This confirms nothing else.",
+        ),
+    ] = False,
     dry_run: Annotated[
         bool,
         typer.Option(
@@ -153,7 +163,7 @@ def init(
 
     The command discovers addresses, host keys and certificates, and asks for the rest. It creates the Secrets, writes
     a YAML file for Git, and tests access. It shows a script that prepares each machine, and offers to run it with
-    your own ssh and sudo.
+    your own ssh and sudo. If a machine needs other Helm values, it offers to set them with your own helm.
 
     It then offers a power test. A running machine stays on until that test passes, unless its slot is applied from Git.
     By default, a new pool uses wake on demand: pending pods power machines on, and a machine that no pod needs is
@@ -177,7 +187,8 @@ def init(
           --power ipmi --set ipmi.address=10.0.0.21 --set ipmi.username=admin --secret-file ipmi.password=password.txt
 
         # Add a NAS that is not a node, and wake it when a client opens a share
-        homelab-autoscaler init nas --address 192.168.1.51 --pool storage --power wakeOnLan+ssh --wake-ports 445 --apply
+        homelab-autoscaler init nas --address 192.168.1.51 --pool storage --power wakeOnLan+ssh --wake-ports 445 \
+          --yes --apply
 
         # For GitOps: write homelab.yaml and encrypted Secrets, and apply nothing
         homelab-autoscaler init mini-1 --power wakeOnLan+ssh --no-apply --print-secrets | kubeseal -o yaml >> keys.yaml
@@ -198,7 +209,9 @@ def init(
             terminal.print("\n".join(describe_savings(cluster, list(dict.fromkeys(nodes or ())), options.watts)))
             return
         installation = Installation(cluster, seconds)
-        session = Session(installation, flags, terminal, Credentials(installation, flags, terminal))
+        credentials = Credentials(installation, flags, terminal)
+        helm = HelmSetup(installation, terminal, is_confirmed=yes)
+        session = Session(installation, flags, terminal, credentials, helm, SshLimit(cluster.clock, terminal))
         Init(session, options, list(dict.fromkeys([*(nodes or ()), *flags.nodes]))).run(address or "")
 
 

@@ -112,7 +112,8 @@ def _discover_server(session: Session, node: str, settings: JsonObject) -> None:
         settings["host"] = (known and known.internal_ip) or ask("host", "the node has no IP address")
     if "hostKey" not in settings:
         try:
-            settings["hostKey"] = discovery.host_key(settings["host"], int(_setting(settings, "port")), ACTIVITY_CHECK)
+            port = int(_setting(settings, "port"))
+            settings["hostKey"] = discovery.host_key(session.ssh_limit, settings["host"], port, ACTIVITY_CHECK)
             session.terminal.print(f"  Found {ACTIVITY_CHECK}.hostKey: {settings['hostKey']}")
         except discovery.DiscoveryError as error:
             settings["hostKey"] = ask("hostKey", str(error))

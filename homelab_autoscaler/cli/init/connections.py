@@ -3,8 +3,7 @@
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.cli.errors import CommandError, UsageError
-from homelab_autoscaler.cli.init.helm_values import find_ipv4_address
-from homelab_autoscaler.cli.init.machine import probe_host
+from homelab_autoscaler.cli.init.machine import find_ipv4_address, probe_host
 from homelab_autoscaler.cli.init.wake_ports import ask_ports, find_open_ports
 from homelab_autoscaler.connections.targets import machine_address
 
@@ -12,8 +11,8 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from homelab_api.v2alpha1 import Node
-    from homelab_autoscaler.cli.init.answers import Terminal
     from homelab_autoscaler.cli.init.definitions import Definitions
+    from homelab_autoscaler.cli.init.settings import Session
 
 
 def ipv4_of(slot: Node, ips: Mapping[str, str]) -> str:
@@ -24,10 +23,12 @@ def ipv4_of(slot: Node, ips: Mapping[str, str]) -> str:
 class ConnectionSetup:
     """Takes a machine's ports from `flag`, which is the value of `--wake-ports`, or from the user or the sample."""
 
-    def __init__(self, terminal: Terminal, definitions: Definitions, flag: tuple[int, ...] | None) -> None:
-        self._terminal = terminal
+    def __init__(self, session: Session, definitions: Definitions, flag: tuple[int, ...] | None) -> None:
+        self._session = session
+        self._terminal = session.terminal
         self._definitions = definitions
         self._flag = flag
+        self.has_flag = flag is not None
 
     def may_be_watched(self, slot: Node | None) -> bool:
         """Return whether a connection may have to wake a standalone machine. `slot` is None for a new one."""
@@ -40,7 +41,9 @@ class ConnectionSetup:
     def with_ports(self, slot: Node, ips: Mapping[str, str], *, may_offer: bool) -> Node:
         """Return the slot with the ports that wake its machine. Only the flag replaces the ports that it has."""
         ports, current, definitions = self._flag, slot.spec.wake_on_connection, self._definitions
-        if slot.spec.probe is None or (ports is None and (current or not may_offer)):
+        if slot.spec.probe is None or (
+            ports is None and (current or not may_offer or self._session.helm.is_watcher_declined)
+        ):
             return slot
         if current and not ports:
             raise UsageError(f"--wake-ports none: {slot.name} has ports. Remove spec.wakeOnConnection from its file.")
@@ -53,6 +56,7 @@ class ConnectionSetup:
                 # This computer may be unable to reach a port at which the operator has just found the machine.
                 target = slot.spec.probe.target
                 probed = [target.port] if target and ips.get(slot.name) else []
+                self._session.ssh_limit.reserve(address)
                 ports = ask_ports(self._terminal, slot.name, {*find_open_ports(address), *probed}, ports)
         if not ports or (current and set(current.ports) == set(ports)):
             return slot

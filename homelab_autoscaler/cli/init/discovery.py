@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.cli.init.installation import Installation
     from homelab_autoscaler.cli.init.machine import Machine
+    from homelab_autoscaler.cli.init.ssh_limit import SshLimit
 
 _TLS_TIMEOUT: Final = 10.0
 POLL_INTERVAL: Final = 0.5
@@ -45,11 +46,12 @@ def import_asyncssh() -> ModuleType:
     return asyncssh
 
 
-def host_key(host: str, port: int, scope: str = "ssh") -> str:
+def host_key(limit: SshLimit, host: str, port: int, scope: str = "ssh") -> str:
     """Return the public key of an SSH server. Raises DiscoveryError, which suggests flags for `scope`."""
     asyncssh = import_asyncssh()
     from homelab_autoscaler.power.drivers.ssh import fetch_host_key  # noqa: PLC0415 - needs asyncssh
 
+    limit.reserve(host, port)
     try:
         return fetch_host_key(host, port)
     except (OSError, ValueError, OverflowError, asyncssh.Error) as error:

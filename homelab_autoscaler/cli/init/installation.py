@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.core import CoreNode, Lease
 from homelab_api.v2alpha1 import Group, Node
-from homelab_autoscaler.addresses import CHART, docs_link
+from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.help import did_you_mean
 from homelab_autoscaler.doctor.state import find_chart_autoscaler
@@ -47,6 +47,7 @@ class Installation:
 
     Attributes:
         as_kubectl: The client for objects that may later be in Git. See `ownership.py`.
+        cluster_flags: The flags that select the cluster.
         command: Returns a command line to suggest to the user.
         namespace: The pools' namespace.
         timeout: Seconds to wait for each result from the operator.
@@ -66,6 +67,7 @@ class Installation:
         )
         self.clock = clock
         self.command = cluster.command
+        self.cluster_flags = cluster.flags
         self.namespace = cluster.single_namespace()
         self.timeout = timeout
         try:
@@ -75,7 +77,7 @@ class Installation:
                 "the operator is not installed in this cluster. Check `kubectl config current-context`. To install it, "
                 f"see {docs_link('getting-started/install.md')}. To see first what it could save, add --dry-run."
             ) from None
-        self.operator_namespace = self._wait_for_leader().namespace
+        self.operator_namespace = self.wait_for_leader().namespace
         self.operator_nodes = find_operator_nodes(client)
         self.nodes = {
             node.name: node for node in sorted(client.list(CoreNode).items, key=lambda node: natural_key(node.name))
@@ -86,7 +88,7 @@ class Installation:
             group.reports_connected_autoscaler for group in self.groups.values()
         )
 
-    def _wait_for_leader(self) -> Lease:
+    def wait_for_leader(self) -> Lease:
         """Return the operator's Lease once it has a holder. Raise CommandError if the operator is not running."""
         namespace, deadline = find_operator_namespace(self.client), self.clock.monotonic() + _LEADER_TIMEOUT
         while True:
@@ -202,14 +204,3 @@ class Installation:
         except ApiError as error:
             return any(cause.field == "spec.power.startup.wakeOnLan" for cause in error.causes())
         return False
-
-    def describe_helm_upgrade(self, *values: str) -> str:
-        """Return the instruction that sets Helm values, which are written as `NAME=VALUE`."""
-        where = "" if CHART.startswith("oci://") else " in the repository"
-        # Use the default release name. The actual release may be a parent chart, which this command would replace.
-        # Helm's --wait would also wait for the agent's pods on machines that are off.
-        return (
-            f"With Helm and the default names, run this{where}:\n  helm upgrade homelab-autoscaler {CHART} "
-            f"--namespace {self.operator_namespace} --reset-then-reuse-values --set {' --set '.join(values)} &&\n"
-            f"  kubectl --namespace {self.operator_namespace} rollout status deployment/homelab-autoscaler"
-        )

@@ -6,6 +6,7 @@ The script may have given the keys to root. Logging in shows that, whether `init
 import asyncio
 import math
 import re
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import sanitize_message
@@ -13,6 +14,7 @@ from homelab_api.driver_catalog import CHECK_USER
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.init.discovery import import_asyncssh
+from homelab_autoscaler.cli.init.ssh_limit import SSH_PORT
 from homelab_autoscaler.install.machine_setup import RECEIPT_REQUEST, root_fallback
 from homelab_autoscaler.power.activity import SCRIPT_PATH, TIMEOUT
 from homelab_autoscaler.power.replies import describe_error
@@ -79,7 +81,7 @@ class _KeyTrial:
         self._session.terminal.print(f"\nTrying the keys of {self._machine} from this computer.")
         for path, settings in logins.items():
             try:
-                async with asyncio.timeout(TIMEOUT + _LOGIN_SECONDS), await self._log_in(path, settings) as connection:
+                async with await self._log_in(path, settings) as connection, asyncio.timeout(TIMEOUT):
                     current = settings | self.edits.get(path, {})
                     result = await (self._try_check if path == _CHECK else self._try_shutdown)(connection, current)
             except (OSError, ValueError, asyncssh.Error) as error:
@@ -95,22 +97,27 @@ class _KeyTrial:
     async def _log_in(self, path: str, settings: JsonObject) -> SSHClientConnection:
         check_fallback = {"user": "root"} if settings["user"] == CHECK_USER else {}
         fallback = check_fallback if path == _CHECK else root_fallback(settings)
-        try:
-            return await self._connect(settings)
-        except import_asyncssh().PermissionDenied:
-            if not fallback:
-                raise
-        connection = await self._connect(settings | fallback)
-        self.edits[path] = fallback
-        return connection
+        edits = [{}, fallback] if fallback else [{}]
+        # If the check's key belongs to root, this key probably does too. fail2ban counts each rejected login.
+        *earlier, edit = reversed(edits) if _CHECK in self.edits else edits
+        for attempt in earlier:
+            with suppress(import_asyncssh().PermissionDenied):
+                return await self._connect(path, settings, attempt)
+        return await self._connect(path, settings, edit)
 
-    async def _connect(self, settings: JsonObject) -> SSHClientConnection:
+    async def _connect(self, path: str, settings: JsonObject, edit: JsonObject) -> SSHClientConnection:
+        """Log in with the edited settings. If that works, keep the edit."""
         from homelab_autoscaler.power.drivers.ssh import connect  # noqa: PLC0415 - needs asyncssh
 
         key = self._session.credentials.private_key(settings["secretName"])
         host_key = import_asyncssh().import_public_key(settings["hostKey"])
-        address = (settings["host"], settings.get("port", 22))
-        return await connect(address, settings["user"], key, host_key, connect_timeout=_CONNECT_SECONDS)
+        address, user = (settings["host"], settings.get("port", SSH_PORT)), (settings | edit)["user"]
+        self._session.ssh_limit.reserve(*address)
+        async with asyncio.timeout(_LOGIN_SECONDS):
+            connection = await connect(address, user, key, host_key, connect_timeout=_CONNECT_SECONDS)
+        if edit:
+            self.edits[path] = edit
+        return connection
 
     async def _try_check(self, connection: SSHClientConnection, settings: JsonObject) -> str:
         user = settings["user"]

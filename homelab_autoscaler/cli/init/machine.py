@@ -1,10 +1,13 @@
 """A machine that `init` adds: a node, or a standalone machine that is known by its address."""
 
 from dataclasses import dataclass
+from ipaddress import IPv4Address
 from typing import TYPE_CHECKING
 
+from homelab_autoscaler.doctor.volumes import addresses_of
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.slot.machine_addresses import parse_ip
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Sequence
@@ -46,6 +49,12 @@ def machine_name(slot: Node) -> str:
 def probe_host(slot: Node) -> str:
     """Return the host of the slot's probe, or "" if it has none."""
     return slot.spec.probe.target.host if slot.spec.probe and slot.spec.probe.target else ""
+
+
+def find_ipv4_address(host: str) -> str:
+    """Return the IPv4 address of a host according to this computer's DNS, or "" if it has none."""
+    addresses = [host] if parse_ip(host) else addresses_of(host)
+    return min((address for address in addresses if isinstance(parse_ip(address), IPv4Address)), default="")
 
 
 def driver_steps_of(slot: Node) -> Iterator[tuple[Operation, DriverStep]]:

@@ -19,6 +19,7 @@ from homelab_autoscaler.actions.lookup import unreconciled_slots_warning
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.init.activity_check import define_check
 from homelab_autoscaler.cli.init.answers import contradicts
+from homelab_autoscaler.cli.init.apps import needs_following_apps
 from homelab_autoscaler.cli.init.autoscaling import (
     Autoscaling,
     autoscaling_warnings,
@@ -29,8 +30,8 @@ from homelab_autoscaler.cli.init.autoscaling import (
 from homelab_autoscaler.cli.init.changes import describe_differences
 from homelab_autoscaler.cli.init.connections import ConnectionSetup, ipv4_of
 from homelab_autoscaler.cli.init.definitions import Definitions
-from homelab_autoscaler.cli.init.discovery import POLL_INTERVAL, lookup_slot
-from homelab_autoscaler.cli.init.helm_values import explain_watcher, find_ipv4_address, missing_values
+from homelab_autoscaler.cli.init.discovery import POLL_INTERVAL
+from homelab_autoscaler.cli.init.helm_values import Needs
 from homelab_autoscaler.cli.init.key_trial import try_keys
 from homelab_autoscaler.cli.init.machine import Machine, driver_steps_of, machine_name
 from homelab_autoscaler.cli.init.ownership import create_from_file, find_gitops_tool
@@ -61,6 +62,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.cli.init.settings import Session
 
 DEFAULT_POOL: Final = "homelab"
+_MIN_OFF_TIME: Final = "30s"
+"""Some boards stop in their firmware if they are woken right after a power-off."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,16 +109,16 @@ class Init:
         self._terminal = session.terminal
         self._options = options
         self._machines = machines
+        self._instructions = ""
+        """How to set the Helm values that init has not set. They come last, so that the user sees them."""
         pool_by_machine = {machine_name(slot): slot.group for slot in self._installation.slots}
         pools = {pool_by_machine.get(name) for name in machines}
         self._default_pool = options.pool or (len(pools) == 1 and pools.pop()) or DEFAULT_POOL
         self._path = options.file or Path(f"{self._default_pool}.yaml")
         self._definitions = Definitions(self._installation, self._path)
         self._slots = self._definitions.slots
-        self._connections = ConnectionSetup(session.terminal, self._definitions, options.wake_ports)
-        self._selection = Selection(
-            session, self._slots, self._default_pool, self._path, self._connections.may_be_watched
-        )
+        self._connections = ConnectionSetup(session, self._definitions, options.wake_ports)
+        self._selection = Selection(session, self._slots, self._default_pool, self._path, self._connections)
 
     def run(self, address: str = "") -> None:
         """Set up the named machines, the standalone machine at `address`, or the machines that the user selects.
@@ -125,13 +128,21 @@ class Init:
         """
         machines = self._selection.select(self._machines, address)
         slots = self._define_slots(machines, has_address=bool(address))
-        # This does not stop the command, and comes last, because the upgrade restarts the operator.
-        watched = [ipv4_of(slot, self._selection.ips) for slot in slots if slot.spec.wake_on_connection]
-        values = missing_values(self._installation, watched=watched)
+        for name in (name for name, machine in self._selection.new.items() if machine.node):
+            self._installation.check_available(name, self._default_pool)  # An upgrade may have moved the operator.
         self._set_up(machines, slots)
-        if values:
-            upgrade = self._installation.describe_helm_upgrade(*values)
-            self._terminal.print(f"\nA connection wakes the machine only after you change the Helm values. {upgrade}")
+        if self._instructions:
+            self._terminal.print(
+                f"\nA connection wakes the machine only after you change the Helm values. {self._instructions}"
+            )
+
+    def _optional_needs(self, slots: Sequence[Node]) -> Needs:
+        """Return the needs that do not keep the slots from being applied."""
+        ips, checked = self._selection.ips, [slot for slot in slots if slot.spec.probe and slot.spec.activity_check]
+        return Needs(
+            watched=[ipv4_of(slot, ips) for slot in slots if slot.spec.wake_on_connection],
+            has_apps=any(needs_following_apps(self._installation, slot, ips.get(slot.name, "")) for slot in checked),
+        )
 
     def _set_up(self, machines: Sequence[str], slots: Sequence[Node]) -> None:
         """Save the slots, prepare their machines, and apply and test them."""
@@ -146,8 +157,9 @@ class Init:
 
         self._save_file(slots)
         secrets_exist = self._save_secrets()
+        self._instructions = self._session.helm.provide(self._optional_needs(slots))
         shown_at = self._installation.clock.monotonic()
-        set_up_hosts(terminal, hosts)
+        set_up_hosts(self._session, hosts)
         # Without a terminal, the user has had no chance to run the script on a new machine.
         prepared = [
             slot for slot in to_prepare if terminal.is_interactive or machine_name(slot) not in self._selection.new
@@ -258,8 +270,6 @@ class Init:
             for rejected in set(secrets) - secrets_before:  # From an earlier attempt.
                 del secrets[rejected]
             method = self._selection.power_method(machine)
-            if method.on == "wakeOnLan":
-                self._check_wake_on_lan_enabled(machine)
             self._terminal.print(f"Configuring {machine.name} with {method}")
             power = method.build(
                 lambda driver, operation: DeviceForm(self._session, machine, method, driver, operation).fill(name, pool)
@@ -277,20 +287,16 @@ class Init:
 
         body = self._terminal.retry(define)
         body["spec"]["watts"] = {"idle": self._options.watts_of(machine.name) or ask_watts(self._terminal, node)}
+        readiness = body["spec"].get("probe", {}).pop("readiness", None)
         self._definitions.add_slot(body)
+        slot = self._definitions.slot(name)
+        if slot.spec.probe:  # The settings of a sample take precedence.
+            if readiness and slot.spec.probe.readiness is None:
+                self._definitions.edit_slot(slot, ("spec", "probe", "readiness"), readiness)
+            if slot.spec.min_off_time is None:
+                self._definitions.edit_slot(slot, ("spec", "minOffTime"), _MIN_OFF_TIME)
         self._slots[machine.name] = self._definitions.slot(name)
         return self._slots[machine.name]
-
-    def _check_wake_on_lan_enabled(self, machine: Machine) -> None:
-        installation = self._installation
-        if installation.rejects_wake_on_lan(lookup_slot(machine, {})):
-            is_watched = machine.probe is not None and self._connections.may_be_watched(None)
-            values = missing_values(installation, watched=[find_ipv4_address(machine.ip)] if is_watched else ())
-            raise CommandError(
-                "Wake-on-LAN is disabled in this installation. Set the Helm value wakeOnLan.enabled=true, or add the "
-                f"Kustomize component wake-on-lan. {explain_watcher(values)}"
-                + installation.describe_helm_upgrade("wakeOnLan.enabled=true", *values)
-            )
 
     def _check_devices(self, slot: Node) -> None:
         """Raise UsageError if another slot uses the same device. The webhook cannot see slots that are not applied."""

@@ -1,19 +1,26 @@
 """The first questions of `init`: which machines to add, and how each is powered on and off."""
 
 import re
+from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.cli.errors import UsageError
-from homelab_autoscaler.cli.init.machine import Machine, probe_host
-from homelab_autoscaler.cli.init.standalone import check_probe, find_machine
+from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.cli.errors import CommandError, UsageError
+from homelab_autoscaler.cli.init.apps import needs_following_apps
+from homelab_autoscaler.cli.init.discovery import lookup_slot
+from homelab_autoscaler.cli.init.helm_values import Needs
+from homelab_autoscaler.cli.init.machine import Machine, driver_steps_of, find_ipv4_address, probe_host
+from homelab_autoscaler.cli.init.standalone import ProbeNotAllowedError, check_probe, find_machine
 from homelab_autoscaler.install.power_method import NO_SHUTDOWN, PowerMethod, suggested_methods
 from homelab_autoscaler.util.sorting import natural_key
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Mapping, Sequence
     from pathlib import Path
 
-    from homelab_api.v2alpha1 import Node
+    from homelab_api.meta import JsonObject
+    from homelab_autoscaler.cli.init.connections import ConnectionSetup
     from homelab_autoscaler.cli.init.settings import Session
 
 _METHOD_DESCRIPTIONS: Final = {
@@ -33,7 +40,7 @@ _METHOD_DESCRIPTIONS: Final = {
 
 
 class Selection:
-    """The machines of one run. `is_watched` returns whether a connection may have to wake a slot, or a new machine.
+    """The machines of one run, and the Helm values without which they cannot be added.
 
     Attributes:
         new: The selected machines that have no slot, by name.
@@ -41,12 +48,7 @@ class Selection:
     """
 
     def __init__(
-        self,
-        session: Session,
-        slots: Mapping[str, Node],
-        pool: str,
-        file: Path,
-        is_watched: Callable[[Node | None], bool],
+        self, session: Session, slots: Mapping[str, Node], pool: str, file: Path, connections: ConnectionSetup
     ) -> None:
         self._session = session
         self._installation = session.installation
@@ -54,8 +56,10 @@ class Selection:
         self._slots = slots
         self._pool = pool
         self._file = file
-        self._is_watched = is_watched
+        self._connections = connections
         self._last_method = suggested_methods()[0]
+        self._early_methods: dict[str, PowerMethod] = {}
+        """Answers that were needed before a probe, by host."""
         self.new: dict[str, Machine] = {}
         self.ips: dict[str, str] = {}
 
@@ -71,19 +75,62 @@ class Selection:
             raise UsageError(f"--address describes one machine, not {', '.join(names)}. Run init once for each.")
         found = None
         if address:
-            found = find_machine(self._session, self._slots, "".join(names), address, is_watched=self._is_watched(None))
+            found = find_machine(self._session, self._slots, "".join(names), address, self._check_probe)
         names = [found.name] if found else list(names)
         for name in names:
             if slot := self._slots.get(name):
                 if slot.spec.probe and slot not in self._installation.slots:
-                    probe = slot.spec.probe.to_json()
-                    self.ips[slot.name] = check_probe(self._session, probe, is_watched=self._is_watched(slot))
+                    _, self.ips[slot.name] = self._check_probe(slot, may_choose_port=False)
             elif found:
                 self.new[name], self.ips[name] = found, found.ip
             else:
                 self._installation.check_available(name, self._pool)
                 self.new[name] = Machine.of_node(self._installation.nodes[name])
         return names
+
+    def _check_probe(self, slot: Node, may_choose_port: bool) -> tuple[JsonObject, str]:  # noqa: FBT001 - a ProbeCheck
+        """Call `check_probe`, and allow the address if necessary. The slot of a new machine has only a probe."""
+        try:
+            return check_probe(self._session, slot, may_choose_port=may_choose_port)
+        except ProbeNotAllowedError as error:
+            host = probe_host(slot)
+            machine = Machine(slot.name, host, find_ipv4_address(host))
+            wake_on_lan = self._rejects_wake_on_lan(machine) and self._will_use_wake_on_lan(machine, slot)
+            needs = replace(self._foresee(slot, machine.ip), hosts=[host], wake_on_lan=wake_on_lan)
+            if instructions := self._session.helm.provide(needs):
+                raise CommandError(f"{error} Add it to the Helm value probes.allowed. {instructions}") from error
+        return check_probe(self._session, slot, may_choose_port=may_choose_port)
+
+    def _foresee(self, slot: Node, ip: str) -> Needs:
+        """Return what a standalone machine will need later, so that one upgrade is enough."""
+        existing = slot if slot in self._slots.values() else None
+        return Needs(
+            watched=[ip] if self._connections.may_be_watched(existing) else (),
+            is_watching_decided=existing is not None or self._connections.has_flag,
+            has_apps=needs_following_apps(self._installation, slot, ip),
+        )
+
+    def _rejects_wake_on_lan(self, machine: Machine) -> bool:
+        return self._installation.rejects_wake_on_lan(lookup_slot(machine, {}))
+
+    def _will_use_wake_on_lan(self, machine: Machine, slot: Node) -> bool:
+        if slot in self._slots.values():
+            return any(step.driver == "wakeOnLan" for _, step in driver_steps_of(slot))
+        method = self._session.flags.method(machine.name)
+        if method is None and self._terminal.is_interactive:
+            method = self._early_methods[machine.host] = self._terminal.retry(partial(self._ask_method, machine))
+        return method is not None and method.on == "wakeOnLan"
+
+    def _enable_wake_on_lan(self, machine: Machine) -> None:
+        needs = Needs()
+        if machine.probe:
+            draft = Node.from_json({"metadata": {"name": machine.name}, "spec": {"probe": machine.probe}})
+            needs = self._foresee(draft, find_ipv4_address(machine.ip))
+        if instructions := self._session.helm.provide(replace(needs, wake_on_lan=True)):
+            raise CommandError(
+                "Wake-on-LAN is disabled in this installation. Set the Helm value wakeOnLan.enabled=true. "
+                + instructions
+            )
 
     def _ask_machines(self) -> list[str]:
         """List the nodes and return those that the user selects."""
@@ -124,14 +171,18 @@ class Selection:
         return terminal.retry(ask)
 
     def power_method(self, machine: Machine) -> PowerMethod:
-        """Return the method from the flags, or else from the user. Raises UsageError."""
-        methods = [*suggested_methods(), *([PowerMethod("wakeOnLan", NO_SHUTDOWN)] if machine.probe else [])]
-        method = self._session.flags.method(machine.name) or self._ask_method(machine.name, methods)
+        """Return the method from the flags or the user, once the operator accepts it. Raises CommandError."""
+        method = self._session.flags.method(machine.name) or self._early_methods.pop(machine.host, None)
+        method = method or self._ask_method(machine)
         if machine.node and method.off == NO_SHUTDOWN:
             raise UsageError(f"{machine.name} is a node, so it needs a shutdown. Use for example {method.on}+ssh.")
+        if method.on == "wakeOnLan" and self._rejects_wake_on_lan(machine):
+            self._enable_wake_on_lan(machine)
         return method
 
-    def _ask_method(self, name: str, methods: Sequence[PowerMethod]) -> PowerMethod:
+    def _ask_method(self, machine: Machine) -> PowerMethod:
+        name = machine.name
+        methods = [*suggested_methods(), *([] if machine.node else [PowerMethod("wakeOnLan", NO_SHUTDOWN)])]
         if not self._terminal.is_interactive:
             raise UsageError(
                 f"{name} needs a power method. Add --power METHOD, or --power {name}:METHOD for this machine "

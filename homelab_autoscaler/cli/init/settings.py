@@ -20,8 +20,10 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.cli.init.answers import Flags, Terminal
     from homelab_autoscaler.cli.init.credentials import Credentials
+    from homelab_autoscaler.cli.init.helm_values import HelmSetup
     from homelab_autoscaler.cli.init.installation import Installation
     from homelab_autoscaler.cli.init.machine import Machine
+    from homelab_autoscaler.cli.init.ssh_limit import SshLimit
     from homelab_autoscaler.install.power_method import Operation, PowerMethod
 
 _HTTP_HINT: Final = (
@@ -39,6 +41,8 @@ class Session:
     flags: Flags
     terminal: Terminal
     credentials: Credentials
+    helm: HelmSetup
+    ssh_limit: SshLimit
     answers: dict[tuple[str, ...], str] = field(default_factory=dict)
     """Earlier answers. They are the defaults if a machine's settings are rejected as a whole."""
 
@@ -117,7 +121,7 @@ class DeviceForm:
             self._discover("host", lambda: self.machine.host)
             self.values.setdefault("user", SHUTDOWN_USER)  # The setup commands create this user.
         port = self.values.get("port", driver_schema("ssh")["properties"]["port"]["default"])
-        self._discover("hostKey", lambda: discovery.host_key(self.values["host"], port))
+        self._discover("hostKey", lambda: discovery.host_key(self.session.ssh_limit, self.values["host"], port))
         if not self.values.get("otherHost"):
             self._fill_shutdown_command()
 

@@ -10,6 +10,7 @@ from homelab_api.v2alpha1 import PowerState
 from homelab_api.v2alpha1.power import Sleep
 from homelab_autoscaler.cli.init.activity_check import prepare_check
 from homelab_autoscaler.cli.init.machine import driver_steps_of, probe_host
+from homelab_autoscaler.cli.init.ssh_limit import SSH_PORT
 from homelab_autoscaler.install import machine_setup
 
 if TYPE_CHECKING:
@@ -17,10 +18,8 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import JsonObject
     from homelab_api.v2alpha1 import Node
-    from homelab_autoscaler.cli.init.answers import Terminal
     from homelab_autoscaler.cli.init.settings import Session
 
-_SSH_PORT: Final = 22
 _CONNECT_SECONDS: Final = 20
 _SCRIPT_FAILED: Final = 3
 _PROBLEMS: Final = {
@@ -37,12 +36,12 @@ class Host:
     """A computer that needs a script.
 
     Attributes:
-        login: The default destination for `ssh`, or "".
+        address: The host and port of its SSH server. The host is "" if it is unknown.
         parts: The parts of its script, as an ordered set.
     """
 
     name: str
-    login: str
+    address: tuple[str, int]
     is_off: bool = False
     parts: dict[str, None] = field(default_factory=dict)
 
@@ -62,27 +61,30 @@ def find_hosts(session: Session, slots: Sequence[Node]) -> list[Host]:
         own_logins = [
             login for login in (*logins, check.ssh if check else None) if login and not login.get("otherHost")
         ]
-        address = _login(own_logins[0]) if own_logins else node.internal_ip if node else probe_host(slot)
+        address = _address(own_logins[0] if own_logins else {"host": node.internal_ip if node else probe_host(slot)})
         own = hosts[slot.name] = Host(slot.name, address, is_off=slot.status.power_state is PowerState.OFF)
         for login in logins:
             is_own = not login.get("otherHost")
-            host = own if is_own else hosts.setdefault(_login(login), Host(login["host"], _login(login)))
+            host = own if is_own else hosts.setdefault(_login(*_address(login)), Host(login["host"], _address(login)))
             host.parts[machine_setup.ssh_commands(login, session.credentials.public_key(login["secretName"]))] = None
             if is_own and slot.spec.power and slot.spec.power.sleep is Sleep.RESTART and not slot.spec.probe:
                 own.parts[machine_setup.RESTART_KUBELET_COMMANDS] = None
         own.parts[prepare_check(session, slot)] = None
         if "wakeOnLan" in drivers and "talos" not in drivers:  # Talos has no shell.
             own.parts[machine_setup.WAKE_ON_LAN_COMMANDS] = None
+        if slot.spec.probe and own_logins and slot.spec.has_shutdown and not any(map(machine_setup.suspends, logins)):
+            own.parts[machine_setup.AUTOSTART_COMMANDS] = None
     return [host for host in hosts.values() if host.commands]
 
 
-def set_up_hosts(terminal: Terminal, hosts: Sequence[Host]) -> None:
+def set_up_hosts(session: Session, hosts: Sequence[Host]) -> None:
     """Print each script. With a terminal, run it or wait until the user has pasted it."""
+    terminal = session.terminal
     for commands in dict.fromkeys(host.commands for host in hosts):
         alike = [host for host in hosts if host.commands == commands]
         block = machine_setup.as_root_block(commands)
         terminal.print(f"\nThis script prepares {', '.join(host.name for host in alike)}:\n\n{block}\n")
-        if remaining := ", ".join(host.name for host in alike if not _offer_to_run(terminal, host)):
+        if remaining := ", ".join(host.name for host in alike if not _offer_to_run(session, host)):
             terminal.print(f"Paste all of the script into a shell on {remaining}. Then log out.")
             if terminal.is_interactive:
                 terminal.ask("Press Enter when you have done that", "")
@@ -98,21 +100,26 @@ def run_over_ssh(login: str, commands: str) -> str:
         f"""sh -c 'sudo=sudo; [ "$(id -u)" = 0 ] && sudo=; {script} | $sudo sh -c "sh -e || exit {_SCRIPT_FAILED}"'"""
     )
     command = ["ssh", "-t", f"-oConnectTimeout={_CONNECT_SECONDS}", "--", login, remote]
-    code = subprocess.call(command, stdout=sys.stderr)  # noqa: S603 - no shell. Stdout may be reserved for Secrets
+    try:
+        code = subprocess.call(command, stdout=sys.stderr)  # noqa: S603 - no shell. Stdout may be reserved for Secrets
+    except OSError as error:  # Windows limits a command line to 32,767 characters.
+        return f"this computer cannot pass the script to ssh ({error.strerror}). Answer n, and paste it"
     return _PROBLEMS.get(code, f"the script was interrupted with exit code {code}") if code else ""
 
 
-def _offer_to_run(terminal: Terminal, host: Host) -> bool:
+def _offer_to_run(session: Session, host: Host) -> bool:
     """Return whether the script has run on the host."""
+    terminal = session.terminal
     if not terminal.is_interactive:
         return False
     if host.is_off or not shutil.which("ssh"):
         cause = f"{host.name} is off" if host.is_off else "this computer has no ssh command"
         terminal.print(f"init cannot run the script for you, because {cause}.")
         return False
-    login, question = host.login, f"Run it on {host.name} now, with your own ssh and sudo?"
+    login, question = _login(*host.address), f"Run it on {host.name} now, with your own ssh and sudo?"
     while terminal.confirm(question, default=True):
         login = terminal.ask("  Your SSH login, such as USER@HOST", login or None)
+        session.ssh_limit.reserve(*host.address)
         if not (problem := run_over_ssh(login, host.commands)):
             return True
         terminal.print(f"Error: Cannot prepare {host.name} as {login}: {problem}.")
@@ -120,6 +127,10 @@ def _offer_to_run(terminal: Terminal, host: Host) -> bool:
     return False
 
 
-def _login(settings: JsonObject) -> str:
-    host, port = settings["host"], settings.get("port", _SSH_PORT)
-    return str(host) if port == _SSH_PORT else f"ssh://{f'[{host}]' if ':' in host else host}:{port}"
+def _address(settings: JsonObject) -> tuple[str, int]:
+    return settings["host"], settings.get("port", SSH_PORT)
+
+
+def _login(host: str, port: int) -> str:
+    """Return the destination for `ssh`."""
+    return host if port == SSH_PORT else f"ssh://{f'[{host}]' if ':' in host else host}:{port}"

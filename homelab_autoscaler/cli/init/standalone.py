@@ -1,6 +1,7 @@
 """The steps of `init` that only a standalone machine needs. See docs/use-cases/nas.md."""
 
 import re
+from functools import partial
 from typing import TYPE_CHECKING, Final
 from urllib.parse import urlsplit
 
@@ -8,11 +9,13 @@ from homelab_api import names
 from homelab_api.addresses import host_fix
 from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import Group, Node
-from homelab_api.v2alpha1.probe import Probe, ProbeState
+from homelab_api.v2alpha1.probe import Probe, ProbeState, ProbeStatus
 from homelab_autoscaler.cli.errors import CommandError, UsageError
+from homelab_autoscaler.cli.init.apps import describe_apps
 from homelab_autoscaler.cli.init.discovery import probe_from_cluster
-from homelab_autoscaler.cli.init.helm_values import explain_watcher, find_ipv4_address, missing_values
 from homelab_autoscaler.cli.init.machine import Machine, probe_host
+from homelab_autoscaler.cli.init.probe_ports import choose_probe
+from homelab_autoscaler.cli.init.ssh_limit import SSH_PORT
 from homelab_autoscaler.doctor.neighbours import read_neighbours
 from homelab_autoscaler.doctor.volumes import VOLUME_KINDS, volumes_by_server
 from homelab_autoscaler.runtime import ApiError, Client
@@ -21,13 +24,20 @@ from homelab_autoscaler.views.connections import describe_ports, local_name_prob
 from homelab_autoscaler.views.times import format_time_span
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Callable, Iterator, Mapping
 
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.cli.init.installation import Installation
     from homelab_autoscaler.cli.init.settings import Session
 
-_DEFAULT_PORTS: Final = {"tcp": 22, "http": 80, "https": 443}
+type ProbeCheck = Callable[[Node, bool], tuple[JsonObject, str]]
+"""Takes a slot and `may_choose_port`. See `check_probe`."""
+
+_DEFAULT_PORTS: Final = {"tcp": SSH_PORT, "http": 80, "https": 443}
+
+
+class ProbeNotAllowedError(CommandError):
+    """The installation does not let the operator connect to a host."""
 
 
 def parse_address(address: str) -> JsonObject:
@@ -48,23 +58,27 @@ def parse_address(address: str) -> JsonObject:
     return {"httpGet": {"host": host, "port": port, "path": path, "scheme": url.scheme.upper()}}
 
 
-def find_machine(session: Session, slots: Mapping[str, Node], name: str, address: str, *, is_watched: bool) -> Machine:
-    """Return the machine at `address`. It has the name of one of `slots` if it was added before.
+def _is_only_a_host(address: str) -> bool:
+    return not host_fix(address.removeprefix("[").removesuffix("]"))
 
-    For `is_watched`, see `check_probe`.
+
+def find_machine(session: Session, slots: Mapping[str, Node], name: str, address: str, check: ProbeCheck) -> Machine:
+    """Return the machine at `address`. It has the name of one of `slots` if it was added before.
 
     Raises:
         CommandError: The name or the address is taken, or a new machine cannot be probed.
     """
-    probe, terminal = parse_address(address), session.terminal
+    probe, terminal, may_choose_port = parse_address(address), session.terminal, _is_only_a_host(address)
     target = Probe.model_validate(probe).target
     assert target is not None
     host, ip = target.host, ""
     if not any(host in hosts_of(slot) for slot in slots.values()):
-        ip = check_probe(session, probe, is_watched=is_watched)
+        draft = Node.from_json({"metadata": {"name": name or host}, "spec": {"probe": probe}})
+        probe, ip = check(draft, may_choose_port)
     for known_name, slot in slots.items():
         if slot.spec.probe and {host, ip} & hosts_of(slot):
-            if name not in {"", known_name} or slot.spec.probe.target != target:
+            is_same = probe_host(slot) == host if may_choose_port else slot.spec.probe.target == target
+            if name not in {"", known_name} or not is_same:
                 raise UsageError(
                     f"{host} already has the slot {slot.name}, and init does not overwrite it. Edit spec.probe in its "
                     f"YAML file, or run: {session.installation.command('init', known_name)}"
@@ -84,37 +98,47 @@ def find_machine(session: Session, slots: Mapping[str, Node], name: str, address
     return Machine(accept(name or default), host, ip, probe=probe)
 
 
-def check_probe(session: Session, probe: JsonObject, *, is_watched: bool) -> str:
-    """Return the IP address at which the machine responds to the operator.
-
-    `is_watched` means that a connection may have to wake the machine. A Helm command then includes that as well.
+def check_probe(session: Session, slot: Node, *, may_choose_port: bool) -> tuple[JsonObject, str]:
+    """Return the `spec.probe` to which the slot's machine responds, and its IP address.
 
     Raises:
-        CommandError: The address belongs to a node, is not allowed or does not respond.
+        ProbeNotAllowedError: The address is not allowed.
+        CommandError: The address belongs to a node, or does not respond.
     """
-    installation = session.installation
-    slot = Node.from_json({"metadata": {"name": "new"}, "spec": {"probe": probe}})
-    host = probe_host(slot)
+    installation, host = session.installation, probe_host(slot)
+    assert slot.spec.probe is not None
     _reject_node(installation, slot)
     session.terminal.print(f"Probing {host} from the cluster.")
+    if may_choose_port:
+        probe, status = choose_probe(host, partial(_probe_once, session, host))
+    else:
+        probe = slot.spec.probe.model_dump(mode="json", by_alias=True, exclude_unset=True)
+        status = _probe_once(session, host, probe)
+    if not status.state.is_up:
+        raise CommandError(
+            f"{host} does not respond to the operator ({status.message}). Nothing was added or powered off. Power the "
+            "machine on and check its firewall, or name an open port with --address HOST:PORT."
+        )
+    return probe, status.address
+
+
+def _probe_once(session: Session, host: str, probe: JsonObject) -> ProbeStatus:
+    installation, not_allowed = session.installation, ProbeNotAllowedError(f"the operator may not probe {host}.")
     try:
         slot = probe_from_cluster(installation, probe)
     except ApiError as error:
         if "probes.allowed" in error.message:
-            raise _not_allowed(installation, host, is_watched=is_watched) from error
+            raise not_allowed from error
         raise CommandError(f"cannot probe {host}: {error.message}") from error
     _reject_node(installation, slot)  # A host name has now been resolved.
     status = slot.status.probe
     if status is None:
         raise CommandError(f"the operator did not probe {host} in time. Run: {installation.command('doctor')}")
     if status.state is ProbeState.NOT_ALLOWED:
-        raise _not_allowed(installation, host, is_watched=is_watched)
-    if not status.state.is_up:
-        raise CommandError(
-            f"{host} does not respond to the operator ({status.message}). Nothing was added or powered off. Power the "
-            "machine on and check its firewall, or name an open port with --address HOST:PORT."
-        )
-    return status.address
+        raise not_allowed
+    if probe.get("tcpSocket", {}).get("port") == SSH_PORT:  # This computer may be the operator's node.
+        session.ssh_limit.reserve(host)
+    return status
 
 
 def _reject_node(installation: Installation, slot: Node) -> None:
@@ -125,14 +149,6 @@ def _reject_node(installation: Installation, slot: Node) -> None:
         )
 
 
-def _not_allowed(installation: Installation, host: str, *, is_watched: bool) -> CommandError:
-    values = missing_values(installation, [host], [find_ipv4_address(host)] if is_watched else ())
-    return CommandError(
-        f"the operator may not probe {host}. Add it to the Helm value probes.allowed, or to the operator's flag "
-        f"--allowed-probe. {explain_watcher(values)}{installation.describe_helm_upgrade(*values)}"
-    )
-
-
 def describe_machine(installation: Installation, slot: Node, group: Group | None, ip: str) -> Iterator[str]:
     """Yield what powers a standalone machine on and off. `ip` is its address, if known. Yield nothing for a node."""
     if slot.spec.probe is None:
@@ -140,6 +156,10 @@ def describe_machine(installation: Installation, slot: Node, group: Group | None
     on_demand = group.spec.wake_on_demand if group else None
     if slot.status.probe and slot.status.probe.message:
         yield f"The probe of {slot.name} fails: {slot.status.probe.message}"
+    if target := slot.spec.probe.target:
+        readiness = slot.spec.probe.readiness and slot.spec.probe.readiness.target
+        ready = f", and as ready when port {readiness.port} responds too" if readiness else ""
+        yield f"{slot.name} counts as on when port {target.port} responds{ready}."
     if on_demand is None:
         yield f"Warning: No pod can wake {slot.name}. Add `wakeOnDemand: {{}}` to the spec of the Group {slot.group}."
     if not slot.spec.has_shutdown:
@@ -157,6 +177,8 @@ def describe_machine(installation: Installation, slot: Node, group: Group | None
         command = installation.command("init", slot.name)
         yield f"No connection wakes {slot.name}. To change that, run: {command} --wake-ports PORTS"
     yield from map(sanitize_message, describe_shares(installation.client, slot, ip))
+    if slot.spec.activity_check:
+        yield from describe_apps(installation, slot, ip)
 
 
 def describe_shares(client: Client, slot: Node, ip: str) -> Iterator[str]:

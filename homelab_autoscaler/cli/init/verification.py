@@ -1,9 +1,12 @@
 """The last steps of `init`: test access to the machines' devices, and offer their power tests."""
 
+from collections import Counter
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.cli.init.machine import driver_steps_of
+from homelab_autoscaler.cli.init.ssh_limit import SSH_PORT
 from homelab_autoscaler.cli.power_probe import probe_devices
 from homelab_autoscaler.cli.power_test import PowerCycleRunner
 from homelab_autoscaler.cli.program import as_invoked
@@ -25,6 +28,10 @@ def check_access(session: Session, slots: Sequence[Node], file: Path, again: str
     installation, terminal = session.installation, session.terminal
     while slots:
         terminal.print("\nTesting access from the cluster. This does not power anything off.")
+        # The operator's logins have the same source address if this computer is a node.
+        for slot in slots:
+            for address, count in Counter(_ssh_addresses(slot)).items():
+                session.ssh_limit.reserve(*address, count)
         results = probe_devices(installation.client, installation.clock, slots, installation.timeout)
         for name, result in results.items():
             terminal.print(f"{CHECK_OUTCOMES[result.outcome].upper()}  {name}: {as_invoked(result.message)}")
@@ -35,6 +42,13 @@ def check_access(session: Session, slots: Sequence[Node], file: Path, again: str
                 f"To correct a setting, edit {file} and apply it with kubectl. To enter other "
                 f"credentials, delete their Secret in namespace {installation.namespace}. Then run:\n  {again}"
             )
+
+
+def _ssh_addresses(slot: Node) -> list[tuple[str, int]]:
+    """Return the host and port of each SSH login of an access test."""
+    logins = [step.settings for _, step in driver_steps_of(slot) if step.driver == "ssh"]
+    check = slot.spec.activity_check.ssh if slot.spec.activity_check else None
+    return [(login["host"], login.get("port", SSH_PORT)) for login in (*logins, check) if login]
 
 
 def offer_power_tests(session: Session, slots: Sequence[Node]) -> None:

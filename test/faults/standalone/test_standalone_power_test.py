@@ -77,6 +77,24 @@ def test_short_outage_does_not_pass_as_a_power_cycle(cluster, begins_after_comma
     assert any(claim.wants_machine for claim in cluster.claims())
 
 
+@pytest.mark.parametrize("fails_before_the_test", [False, True])
+def test_machine_whose_share_does_not_start_fails_the_test_and_stays_on(cluster, fails_before_the_test):
+    handler = {"tcpSocket": {"host": "m.lan", "port": 443}}
+    add_like_init(cluster, {"probe": handler | {"readiness": {"tcpSocket": {"host": "m.lan", "port": 2049}}}})
+
+    def stop_share():
+        if fails_before_the_test or cluster.commands():
+            cluster.prober.not_ready.add("m")
+
+    stop_share()
+    cluster.run(60)
+    with pytest.raises(CommandError, match="readiness probe fails"):
+        run_power_test(cluster, stop_share)
+    cluster.run(700)
+    assert not has_passed_test(cluster.slot())
+    assert (cluster.commands(), cluster.power()) == (["off", "on"], "up")
+
+
 def test_machine_in_use_is_not_tested(cluster):
     add_like_init(cluster)
     cluster.scripts.use["m"].program = "smbd"

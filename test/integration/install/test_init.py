@@ -554,7 +554,7 @@ def test_standalone_machine_is_written_for_git_then_applied_and_kept_on(lab):
         first = lab.init(*flags).stdout
         written = lab.file.read_text()
         assert (lab.names(Node), lab.group_in_file()["wakeOnDemand"]["pods"]) == (set(), "All")
-        assert lab.slots_in_file()[nas].keys() == {"probe", "power", "watts", "activityCheck"}
+        assert lab.slots_in_file()[nas].keys() == {"probe", "power", "watts", "activityCheck", "minOffTime"}
         (block,) = re.findall(r"(?ms)^sudo sh .*?^EOF$", first)
         sshd.paste(block)
         later = lab.init(nas, "--apply").stdout + lab.init(*flags, "--apply").stdout
@@ -591,7 +591,7 @@ def test_dialogue_adds_a_machine_that_is_only_woken(lab):
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("address", "message"),
-    [("127.0.81.3:1", "does not respond"), ("192.0.2.251", "--set 'probes.allowed={192.0.2.251}'")],
+    [("127.0.81.3:1", "does not respond"), ("192.0.2.251:22", "--set 'probes.allowed={192.0.2.251}'")],
 )
 def test_address_that_cannot_be_probed_adds_nothing(lab, address, message):
     assert message in lab.init(address, "--power=wol+ssh", "--apply", code=1).stderr

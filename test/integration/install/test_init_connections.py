@@ -107,8 +107,9 @@ def test_one_helm_command_has_all_values_and_repeats_none(inspected, tmp_path):
 
     lab, wake_on_lan = Lab(inspected, tmp_path), "wakeOnLan.enabled=true"
     with socket.create_server(("127.0.84.4", 0)) as service, inspected.manager("--allowed-probe=127.0.84.4"):
-        assert values("--address=127.0.84.5") == ["'probes.allowed={127.0.84.5}'"]
-        assert values("--address=127.0.84.5", "--wake-ports=445") == ["'probes.allowed={127.0.84.5}'", WATCHER]
+        other, allowed = "--address=127.0.84.5:1", "'probes.allowed={127.0.84.5}'"
+        assert values(other) == [wake_on_lan, allowed]
+        assert values(other, "--wake-ports=445") == [wake_on_lan, allowed, WATCHER]
 
         flags = "--address={}:{}".format(*service.getsockname()), "--wake-ports=445"
         allow("nas.invalid")

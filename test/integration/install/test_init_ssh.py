@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from devices.appliances import APPLIANCES, Proxmox, TrueNas, Unraid
 from devices.openssh import FreshMachine
+from devices.ufw_limit import behind_ufw_limit
 from installed.init_lab import plug_flags
 
 from homelab_api.v2alpha1 import Node
@@ -130,6 +131,32 @@ def test_appliance_gets_two_keys_for_root_and_init_tries_them(lab, nas_flags, ki
         assert "shutdown's key logs in as root, and refuses other commands" in output
         assert users(lab.slots_in_file()[flags[0]]) == AS_ROOT
         assert nas.commands() == []
+
+
+@pytest.mark.exhaustive
+def test_mistyped_logins_and_a_fixed_autostart_stay_within_the_limit_of_ufw(lab, nas_flags):
+    def repair(_):
+        nas.set_up("sed -i s/no/yes/ /boot/config/disk.cfg")
+        return ""
+
+    nas = lab.device(Unraid)
+    with behind_ufw_limit(nas) as firewall:
+        nas.set_up("sed -i s/yes/no/ /boot/config/disk.cfg")
+        mistyped = [(LOGIN, "unknown@nas"), ("Try again", "")] * 5
+        dialogue = (
+            ("Suspend", "n"),
+            ("Run it on", ""),
+            *mistyped,
+            (LOGIN, "root@nas"),
+            ("Try again", repair),
+            (LOGIN, ""),
+        )
+
+        screen = lab.init_in_terminal(*dialogue, flags=[*nas_flags(nas), "--no-apply"], env=with_ssh_client(lab, nas))
+
+    assert "The array does not start at boot" in screen.partition("\nEOF\n")[2]
+    assert "shutdown's key logs in as root" in screen
+    assert firewall.rejections == 0
 
 
 @pytest.mark.exhaustive

@@ -9,7 +9,8 @@ import yaml
 from devices.talos import TalosMachine
 from terminal import run_in_terminal
 
-from homelab_api.core import CoreNode
+from homelab_api.core import CoreNode, Pod
+from homelab_api.core.apps import Deployment
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 
@@ -58,9 +59,17 @@ class Lab:
         device.machine.on = True
         return device
 
-    def init(self, *arguments, code=0, stdin=""):
-        command = [*self._command, *self.pool_flags, *arguments]
-        done = subprocess.run(command, cwd=self.folder, input=stdin, capture_output=True, text=True, check=False)
+    def _command_with(self, common_ports):
+        """`common_ports` replaces the ports that `init` tries, so that it reaches no other server of this computer."""
+        if not common_ports:
+            return self._command
+        return [sys.executable, "-c", WITH_PORTS.format(common_ports), *self._command[len(COMMAND) - 1 :]]
+
+    def init(self, *arguments, code=0, stdin="", common_ports=None, **options):
+        command = [*self._command_with(common_ports), *self.pool_flags, *arguments]
+        done = subprocess.run(
+            command, cwd=self.folder, input=stdin, capture_output=True, text=True, check=False, **options
+        )
         assert done.returncode == code, done.stdout + done.stderr
         return done
 
@@ -69,11 +78,8 @@ class Lab:
         return json.loads(subprocess.run(command, capture_output=True, text=True, check=False).stdout)
 
     def init_in_terminal(self, *dialogue, flags=(), common_ports=None, **options):
-        """`common_ports` replaces the ports that `init` tries, so that it reaches no other server of this computer."""
-        command = self._command
-        if common_ports:
-            command = [sys.executable, "-c", WITH_PORTS.format(common_ports), *command[command.index("init") :]]
-        return run_in_terminal([*command, *self.pool_flags, *flags], dialogue, cwd=self.folder, **options)
+        command = [*self._command_with(common_ports), *self.pool_flags, *flags]
+        return run_in_terminal(command, dialogue, cwd=self.folder, **options)
 
     def talosconfig(self, role):
         (self.folder / role).write_text(TalosMachine(self.folder, role=role).talosconfig())
@@ -98,3 +104,13 @@ class Lab:
 
 def plug_flags(address):
     return ["--power=plug", "--set=plug.kind=shelly", f"--set=plug.address={address}", "--set=plug.cutRunning=true"]
+
+
+def add_app(cluster, name, volume, annotations=None):
+    """Create a Deployment with the volume, and wait for its pod."""
+    pod = {"schedulerName": "nobody", "containers": [{"name": "c", "image": "i"}], "volumes": [{"name": "v", **volume}]}
+    template = {"metadata": {"labels": {"app": name}}, "spec": pod}
+    spec = {"selector": {"matchLabels": {"app": name}}, "template": template}
+    body = {"metadata": {"name": name, "annotations": annotations}, "spec": spec}
+    cluster.client.create_json(Deployment, body, "default")
+    cluster.pool().until("the app has a pod", lambda: cluster.client.list(Pod, label_selector=f"app={name}").items)

@@ -1,6 +1,7 @@
 """How `init` reads the values that a user types."""
 
 import io
+import random
 import sys
 from types import SimpleNamespace
 
@@ -12,6 +13,7 @@ from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.cli.init.answers import Terminal, convert
 from homelab_autoscaler.cli.init.machine import index_slots
 from homelab_autoscaler.cli.init.settings import DeviceForm, Session
+from homelab_autoscaler.cli.init.setup_script import run_over_ssh
 from homelab_autoscaler.cli.init.standalone import parse_address
 from homelab_autoscaler.cli.yaml_files import set_field
 
@@ -25,7 +27,8 @@ def test_invalid_answer_repeats_only_its_question(monkeypatch, capsys):
     monkeypatch.setattr("sys.stdin", io.StringIO("pdu\nPoE\npoe\n2\nthree\n3\n\n"))
     installation = SimpleNamespace(validate_setting=lambda *_: None)
     flags = SimpleNamespace(settings=lambda *_: {"cutRunning": True})
-    session = Session(installation, flags, Terminal(is_interactive=True), SimpleNamespace(collect=lambda *_: True))
+    credentials = SimpleNamespace(collect=lambda *_: True)
+    session = Session(installation, flags, Terminal(is_interactive=True), credentials, helm=None, ssh_limit=None)
 
     settings = DeviceForm(session, SimpleNamespace(name="pi"), None, "snmp", "startup").fill("pi", "pool")
 
@@ -82,3 +85,7 @@ def test_prompts_leave_stdout_to_the_secrets(tmp_path):
     run_in_terminal(["sh", "-c", '"$0" -c "$1" >out', sys.executable, script], [("A", "x"), ("B", "y")], cwd=tmp_path)
 
     assert (tmp_path / "out").read_text() == ""
+
+
+def test_script_that_is_too_long_for_a_command_line_can_be_pasted():
+    assert "paste it" in run_over_ssh("nobody.invalid", random.Random(0).randbytes(150_000).hex())

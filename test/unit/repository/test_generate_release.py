@@ -14,6 +14,7 @@ SOURCE = "https://github.com/Owner/Repository"
 SITE = "https://docs.example/autoscaler/"
 REGISTRY = "ghcr.io/owner/repository"
 INSTALL_PAGES = ["README.md", "docs/getting-started/install.md", "docs/getting-started/tutorial.md"]
+INSTALL_PAGES += ["docs/use-cases/nas.md"]
 NOT_FOR_USERS = [":!docs/contributing", ":!CHANGELOG.md", ":!hack", ":!requirements", ":!Makefile"]
 
 
