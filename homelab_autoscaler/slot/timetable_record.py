@@ -40,7 +40,7 @@ class MissedTask:
     cause: Text
     """Why the machine was not up."""
     is_uncertain: Flag = False
-    """The machine did not respond, but may have been on."""
+    """The machine may have been on without a response, or without the operator's knowledge."""
 
 
 @dataclass(frozen=True)
@@ -68,10 +68,11 @@ class TimetableRecord(RecordWithDefaults):
             return replace(self, has_old_script=self.has_old_script or result.script_lacks_timetable)
         tasks = self._tasks_after(timetable)
         task_names = {task.name for task in tasks}
+        earlier_problems = self.problems if timetable.is_incomplete else ()
         return TimetableRecord(
             time_zone=_plain(timetable.time_zone),
             tasks=tasks,
-            problems=tuple(map(_plain, timetable.problems)),
+            problems=tuple(map(_plain, timetable.problems)) or earlier_problems,
             missed=tuple(entry for entry in self.missed if entry.name in task_names),
         )
 

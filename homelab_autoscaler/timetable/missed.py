@@ -60,16 +60,15 @@ def _down_since(snapshot: SlotSnapshot) -> datetime | None:
         return None
     if boot.command.succeeded and boot.command.at:
         return boot.command.at
-    if boot.silent_since is None and snapshot.is_running:
-        return None  # A new slot, whose machine may have been on all the time.
-    return boot.silent_since or snapshot.slot.metadata.creation_timestamp
+    # A slot that is new or was replaced has only its probe.
+    return boot.silent_since or (None if snapshot.is_running else snapshot.observation.since)
 
 
 def _missed(inputs: RequestInput, name: str, at: datetime) -> MissedTask:
     snapshot = inputs.snapshot
     was_observed = snapshot.now - at <= _MAX_DELAY
     cause = _find_cause(inputs) if was_observed else _NOT_OBSERVED
-    was_off = snapshot.boot.is_shut_down and not snapshot.is_running
+    was_off = was_observed and snapshot.boot.is_shut_down and not snapshot.is_running
     return MissedTask(name, at, sanitize_message(cause, _MAX_CAUSE_LENGTH).rstrip("."), is_uncertain=not was_off)
 
 

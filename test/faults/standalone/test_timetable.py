@@ -78,6 +78,7 @@ def test_machine_is_on_from_a_boot_window_before_its_task_until_an_idle_timeout_
     cluster.restart()
     explained = run_cli(cluster, "explain m")
     assert "Next: backup at " in explained
+    assert "It requests the machine from " in explained
     assert "Too frequent: poll (*/5 * * * *)" in explained
     assert '"ignore-task backup"' in explained
     assert powers_at(cluster, "09:27", "09:29", "09:45", "09:46") == ["off", "up", "up", "off"]
@@ -184,6 +185,15 @@ def test_slot_that_is_created_again_keeps_its_tasks(cluster, is_pruned):
     assert missed(cluster) == []
 
 
+@exhaustive
+def test_task_that_has_run_is_not_reported_when_its_slot_is_replaced(cluster):
+    add_sleeping_nas(cluster, BACKUP)
+    assert powers_at(cluster, "09:40", "09:50") == ["up", "off"]
+    gitops.replace(cluster.client, cluster.slot())
+    cluster.run(120)
+    assert (stored_names(cluster), missed(cluster)) == (["backup"], [])
+
+
 def cut_power(cluster):
     cluster.apply_group(ups=UPS_SPEC)
     cluster.ups.report(LOW_BATTERY)
@@ -252,8 +262,8 @@ def test_task_after_a_failed_boot_is_reported_as_uncertain(cluster):
 
 
 @exhaustive
-@pytest.mark.parametrize(("is_booted", "words"), [(False, "m missed"), (True, "m may have missed")])
-def test_last_run_that_passed_without_an_operator_is_reported(cluster, is_booted, words):
+@pytest.mark.parametrize("is_booted", [False, True])
+def test_last_run_that_passed_without_an_operator_is_reported(cluster, is_booted):
     add_sleeping_nas(cluster, BACKUP)
     cluster.kill_operator()
     cluster.run(timedelta(days=1, hours=1).total_seconds())
@@ -263,7 +273,7 @@ def test_last_run_that_passed_without_an_operator_is_reported(cluster, is_booted
     cluster.start()
     cluster.run(120)
     (message,) = missed(cluster)
-    assert message.startswith(f"{words} its task backup at 2026-03-05T09:40:00Z")
+    assert message.startswith("m may have missed its task backup at 2026-03-05T09:40:00Z")
     assert "the operator was not running" in message
 
 

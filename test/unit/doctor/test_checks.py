@@ -148,6 +148,7 @@ def test_healthy_cluster_passes_every_check(healthy):
         DoctorCheck.VOLUMES,
         DoctorCheck.DEPENDENCIES,
         DoctorCheck.ACTIVITY,
+        DoctorCheck.TIMETABLE,
         DoctorCheck.MAC_ADDRESSES,
         DoctorCheck.MIGRATION,
         DoctorCheck.SCHEDULES,

@@ -96,8 +96,9 @@ def test_any_schedule_has_a_next_run_or_is_a_problem(fields, zone):
 
 
 def test_only_a_complete_timetable_removes_a_task():
-    record = TimetableRecord().with_result(reported(SCRUB, BACKUP))
-    assert record.with_result(reported(BACKUP, SCRUB)) == record
+    record = TimetableRecord().with_result(reported(SCRUB, BACKUP, problems=("line 3",)))
+    assert record.with_result(reported(BACKUP, SCRUB, problems=("line 3",))) == record
+    assert record.with_result(reported(is_incomplete=True)) == record
     assert record.with_result(PowerResult(activity=Activity.UNKNOWN)) == record
     assert record.with_result(PowerResult(script_lacks_timetable=True)).tasks == record.tasks
     moved = Task("backup", "0 4 * * *")
