@@ -9,7 +9,7 @@ pytestmark = pytest.mark.faults
 @pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.parametrize(
-    ("example", "seed"), [("backup", 104), ("gaming-pc", 106), ("hypervisor", 107), ("nas", 108), ("power-cut", 119)]
+    ("example", "seed"), [("backup", 104), ("gaming-pc", 106), ("hypervisor", 107), ("nas", 1000), ("power-cut", 119)]
 )
 def test_household_keeps_every_rule(example, seed):
     result = run_household(seed, [example])

@@ -5,11 +5,13 @@ from types import SimpleNamespace
 
 import pytest
 from virtual.activity import ACTIVITY_CHECK
-from virtual.combinations.household.clients import Kind, Visit, create_clients
+from virtual.combinations.household.apps import App, Role
+from virtual.combinations.household.clients import NFS_PORT, Client, Kind, Visit, create_clients
 from virtual.combinations.household.computer import Computer, Display, Fault, Pod
 from virtual.combinations.household.demand import Demand
 from virtual.combinations.household.judges import Judges
 from virtual.combinations.household.judges.rules import Rule
+from virtual.combinations.household.tasks import DAY, Task
 from virtual.combinations.household.world import World
 
 from homelab_simulation.machines.spec import Behaviour, Power
@@ -450,3 +452,191 @@ def test_connection_does_not_explain_a_second_power_on(home):
     assert not home.broken
     wake_for(home, nas, client)
     assert home.broken == {Rule.UNWANTED_POWER_ON}
+
+
+# Apps that follow a machine
+
+
+def add_app(nas, role=Role.FOLLOWING):
+    app = nas.apps["sonarr"] = App("sonarr", role, mounts={"sonarr-1"})
+    nas.workloads[app.name] = ""
+    nas.pods["sonarr-1"] = Pod(app.name, is_bound=True, is_running=True, mounts_share=True)
+    return app
+
+
+def stop(home, nas, app):
+    home.judges[nas].apps.on_stop(app)
+    app.scale(0, home.now)
+    app.mounts.clear()
+    nas.pods.clear()
+
+
+@pytest.mark.parametrize(("is_wanted", "allowed"), [(True, 100), (False, 1160)])
+def test_app_must_return_while_its_machine_stays_on(home, is_wanted, allowed):
+    nas = home.add(NAS)
+    stop(home, nas, add_app(nas))
+    nas.on_until = math.inf if is_wanted else 0
+    nas.logged_in = True
+    home.run(allowed)
+    assert not home.broken
+    home.run(60)
+    assert home.broken == {Rule.APP_NOT_RESTORED}
+
+
+@pytest.mark.parametrize("role", [Role.FOLLOWING, Role.ORDINARY])
+def test_app_that_loses_its_annotation_must_return_although_the_machine_is_off(home, role):
+    nas = home.add(NAS)
+    app = add_app(nas)
+    stop(home, nas, app)
+    nas.machine.go(Power.OFF)
+    app.role = role
+    home.run(180)
+    assert home.broken == broken_if(role is Role.ORDINARY, Rule.APP_NOT_RESTORED)
+
+
+def test_app_must_return_with_all_its_replicas(home):
+    nas = home.add(NAS)
+    add_app(nas).wanted_replicas = 2
+    nas.set_on(math.inf)
+    home.run(180)
+    assert home.broken == {Rule.APP_NOT_RESTORED}
+
+
+@pytest.mark.parametrize(("role", "on_until"), [(Role.ORDINARY, 0), (Role.FOLLOWING, math.inf)], ids=["raised", "on"])
+def test_app_must_not_be_stopped_while_its_machine_is_wanted(home, role, on_until):
+    nas = home.add(NAS)
+    app = add_app(nas, role)
+    nas.on_until = on_until
+    home.run(60)
+    stop(home, nas, app)
+    assert home.broken == {Rule.NEEDLESS_STOP}
+
+
+@pytest.mark.parametrize("pause", [300, 700])
+def test_app_must_not_be_stopped_again_within_the_idle_timeout(home, pause):
+    nas = home.add(NAS)
+    app = add_app(nas)
+    home.run(60)
+    stop(home, nas, app)
+    app.scale(1, home.now)
+    home.run(pause)
+    stop(home, nas, app)
+    assert home.broken == broken_if(pause < nas.idle_timeout, Rule.NEEDLESS_STOP)
+
+
+@pytest.mark.parametrize("is_power_cut", [False, True])
+def test_only_a_forced_power_off_may_stop_an_import(home, is_power_cut):
+    nas = home.add(NAS)
+    app = add_app(nas)
+    nas.start_import(app, 600)
+    if is_power_cut:
+        home.cut_power()
+    home.run(60)
+    stop(home, nas, app)
+    assert home.broken == broken_if(not is_power_cut, Rule.INTERRUPTED_IMPORT)
+
+
+@pytest.mark.parametrize("replicas", [0, 1])
+def test_power_off_must_wait_until_the_pods_of_an_app_are_gone(home, replicas):
+    nas = home.add(NAS)
+    add_app(nas).replicas = replicas
+    home.run(60)
+    home.send_power_off(nas)
+    assert home.broken == {Rule.LOST_SHARE}
+
+
+@pytest.mark.parametrize("role", [Role.FOLLOWING, Role.IN_DOUBT])
+def test_power_cut_must_stop_a_following_app_first(home, role):
+    nas = home.add(NAS)
+    add_app(nas, role)
+    home.cut_power()
+    home.run(60)
+    home.send_power_off(nas)
+    assert home.broken == broken_if(role is Role.FOLLOWING, Rule.LOST_SHARE)
+
+
+@pytest.mark.parametrize("role", [Role.FOLLOWING, Role.IN_DOUBT])
+def test_mount_of_a_following_app_must_not_wake_the_machine(home, role):
+    nas = sleeping_nas(home)
+    nas.clients.append(Client("192.0.2.10", NFS_PORT, label="an app's mount", kind=Kind.APP))
+    add_app(nas, role)
+    home.run(20)
+    wake_for(home, nas, connect(home, nas, Kind.APP))
+    assert home.broken == ({Rule.WOKEN_BY_APP, Rule.UNWANTED_POWER_ON} if role is Role.FOLLOWING else set())
+
+
+@pytest.mark.parametrize("cause", ["Mounted", "InUse", "WakeOnDemand"])
+@pytest.mark.parametrize("role", [Role.FOLLOWING, Role.IN_DOUBT])
+def test_following_app_is_no_reason_to_stay_on(home, role, cause):
+    nas = home.add(NAS)
+    add_app(nas, role)
+    show(nas, "On", cause)
+    home.run(HOUR)
+    assert home.broken == broken_if(role is Role.FOLLOWING, Rule.NO_TRUE_REASON)
+
+
+@pytest.mark.parametrize(("cause", "replicas", "true_for"), [("StoppingApps", 0, 300), ("AppsRestarted", 1, 600)])
+def test_stop_of_an_app_is_a_true_reason_only_for_a_while(home, cause, replicas, true_for):
+    nas = home.add(NAS)
+    app = add_app(nas)
+    stop(home, nas, app)
+    app.scale(replicas, home.now)
+    show(nas, "On", cause)
+    home.run(true_for + 1100)
+    assert Rule.NO_TRUE_REASON not in home.broken
+    home.run(200)
+    assert Rule.NO_TRUE_REASON in home.broken
+
+
+# The timetable
+
+
+def add_task(home, nas, due_in, period=DAY):
+    task = Task("backup", "", home.now + due_in, period, reported_at=home.now, known_since=home.now)
+    nas.tasks.append(task)
+    return task
+
+
+def test_machine_must_be_woken_for_its_task(home):
+    nas = sleeping_nas(home)
+    task = add_task(home, nas, 1000)
+    home.run(1000)
+    home.judges[nas].tasks.on_missed(task)
+    assert home.broken == {Rule.NOT_WOKEN, Rule.MISSED_TASK}
+
+
+@pytest.mark.parametrize(("due_in", "period", "is_unwanted"), [(700, DAY, False), (900, DAY, True), (700, HOUR, True)])
+def test_only_a_rare_task_that_is_near_explains_a_power_on(home, due_in, period, is_unwanted):
+    nas = sleeping_nas(home)
+    add_task(home, nas, due_in, period)
+    home.judges[nas].on_power_on_command(home.now)
+    assert home.broken == broken_if(is_unwanted, Rule.UNWANTED_POWER_ON)
+
+
+@pytest.mark.parametrize("is_shown", [False, True])
+@pytest.mark.parametrize("obstacle", ["off", "closed window"])
+def test_task_that_is_missed_because_the_machine_is_kept_off_must_be_shown(home, obstacle, is_shown):
+    nas = sleeping_nas(home)
+    OBSTACLES[obstacle](home, nas)
+    task = add_task(home, nas, 1000)
+    home.run(1000)
+    home.judges[nas].tasks.on_missed(task)
+    nas.display = Display(missed_tasks=frozenset({task.name} if is_shown else ()))
+    home.run(180)
+    assert home.broken == broken_if(not is_shown, Rule.UNREPORTED_TASK)
+
+
+def test_power_off_under_a_task_without_load_is_a_violation(home):
+    nas = home.add(NAS)
+    nas.task_until = home.now + 600
+    home.run(60)
+    home.send_power_off(nas)
+    assert home.broken == {Rule.INTERRUPTED_USE}
+
+
+def test_task_in_three_hours_is_no_reason_to_stay_on(home):
+    nas = home.add(NAS)
+    add_task(home, nas, 3 * HOUR)
+    show(nas, "On", "Timetable")
+    home.run(1300)
+    assert home.broken == {Rule.NO_TRUE_REASON}

@@ -1,15 +1,20 @@
 """Short scenarios in the simulated household, which its judges watch."""
 
+import math
 import random
 from contextlib import ExitStack
+from datetime import timedelta
 
 import pytest
 from virtual.cluster import NAMESPACE
+from virtual.combinations.household.apps import App, Role
 from virtual.combinations.household.computer import Fault
 from virtual.combinations.household.connected import ConnectedHousehold
 from virtual.combinations.household.judges.rules import Rule
+from virtual.combinations.household.nas import NasHousehold
 from virtual.combinations.household.network import Network
 from virtual.combinations.household.standalone import StandaloneHousehold as Home
+from virtual.combinations.household.tasks import DAY
 from virtual.runner import FaultyCluster
 
 from homelab_api.core import CoreNode
@@ -277,3 +282,58 @@ def test_two_slow_monitors_do_not_take_turns_to_wake_the_nas(create_household):
     act(household, Home.unclaim, nas, 5400)
     assert not violations(household)
     assert nas.display.ignored == {client.key for client in nas.clients}
+
+
+@pytest.fixture
+def nas_household(create_household):
+    """The NAS is in the mode auto, and its app's unmount hangs until the share responds."""
+    household = create_household("nas", household_type=NasHousehold)
+    (nas,) = household.machines
+    nas.planned_uses.clear()
+    household.create_app(nas, App("sonarr", Role.FOLLOWING, unmount_seconds=math.inf), stop_seconds=20)
+    household.run(30)
+    return household, nas, nas.apps["sonarr"]
+
+
+def test_import_that_only_the_counters_show_delays_the_stop_of_its_app(nas_household):
+    household, nas, app = nas_household
+    assert household.import_files(nas, app, 1500)
+    act(household, Home.unclaim, nas, 1500)
+    assert app.stopped_at == -math.inf
+    household.run(1200)
+    assert not violations(household)
+    assert not nas.machine.is_on
+
+
+def test_hung_unmount_of_a_following_app_does_not_wake_the_nas(nas_household):
+    household, nas, app = nas_household
+    act(household, Home.unclaim, nas, 0)
+    act(household, Home.pull_power_cord, nas, 2400)
+    assert (app.replicas, len(app.unmounting)) == (0, 1)
+    assert "on" not in commands(household, nas)
+    act(household, Home.press_button, nas, 120)
+    assert not violations(household)
+    assert (app.replicas, len(app.mounts), app.unmounting) == (1, 1, {})
+
+
+def test_app_whose_replicas_are_raised_wakes_the_nas_and_keeps_it_on(nas_household):
+    household, nas, app = nas_household
+    act(household, Home.unclaim, nas, 1200)
+    act(household, NasHousehold.raise_replicas, nas, 1800)
+    assert (app.role, app.replicas, commands(household, nas)) == (Role.ORDINARY, 2, ["off", "on"])
+    act(household, NasHousehold.let_app_follow, nas, 1800)
+    assert not violations(household)
+    assert not nas.machine.is_on
+
+
+@pytest.mark.parametrize("action", [Home.unclaim, Home.keep_off])
+def test_task_runs_or_is_shown_as_missed(nas_household, action):
+    household, nas, _ = nas_household
+    first = household.cluster.time.now().replace(second=0, microsecond=0) + timedelta(minutes=45)
+    task = household.schedule_task(nas, "backup", first, DAY, has_load=False)
+    act(household, action, nas, 3000)
+    assert not violations(household)
+    assert task.must_wake
+    is_missed = action is Home.keep_off
+    assert [run.seconds is None for run in task.runs] == [is_missed]
+    assert ("backup" in nas.display.missed_tasks) == is_missed

@@ -26,7 +26,7 @@ IDLE_TIMEOUT: Final = 10 * MINUTE
 _STOP_SECONDS: Final = 15
 # At their usual rates, heartbeats and resyncs would take most of the CPU time.
 TIMINGS: Final = Timings(kubelet=KubeletTimings(lease_renew=35.0, status_check=HOUR))
-_ALWAYS_ON_TIMINGS: Final = Timings(node_grace=2 * HOUR, kubelet=KubeletTimings(lease_renew=HOUR, status_check=HOUR))
+ALWAYS_ON_TIMINGS: Final = Timings(node_grace=2 * HOUR, kubelet=KubeletTimings(lease_renew=HOUR, status_check=HOUR))
 SETTINGS: Final = Settings(idle_resync=HOUR)
 _TASK_LABEL: Final = "task"
 
@@ -101,7 +101,7 @@ def cron(period: int, until: int, offset: int = 0) -> range:
 
 def replay(machines: Sequence[Machine], tasks: Sequence[Task], seconds: int, *, always_on: bool = False) -> Replay:
     """Run the tasks for `seconds` with wake on demand, or without the operator on machines that are always on."""
-    with VirtualCluster(settings=SETTINGS, timings=_ALWAYS_ON_TIMINGS if always_on else TIMINGS) as cluster:
+    with VirtualCluster(settings=SETTINGS, timings=ALWAYS_ON_TIMINGS if always_on else TIMINGS) as cluster:
         _add_machines(cluster, machines, always_on=always_on)
         for name in sorted({task.pinned_to for task in tasks} - {""}):
             add_local_volume(cluster, name)

@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
+    from kube_sandbox.cluster.timings import Timings
     from virtual.combinations.homelab import Machine
 
 _FEATURE_SHARE: Final = 0.55
@@ -102,9 +103,16 @@ def run_household(seed: int, examples: Sequence[str] = EXAMPLES) -> SeedResult:
 
 
 @contextlib.contextmanager
-def _recorded_cluster(seed: int) -> Iterator[FaultyCluster]:
-    with FaultyCluster(None, 0, armed=False) as cluster, _reproducible(seed):
+def seeded_cluster(seed: int, timings: Timings | None = None) -> Iterator[FaultyCluster]:
+    """Yield a cluster whose random names come from the seed."""
+    with FaultyCluster(None, 0, armed=False, timings=timings) as cluster, _reproducible(seed):
         cluster.settings = cluster.settings.model_copy(update=_SETTINGS)
+        yield cluster
+
+
+@contextlib.contextmanager
+def _recorded_cluster(seed: int) -> Iterator[FaultyCluster]:
+    with seeded_cluster(seed) as cluster:
         cluster.start_recording()
         yield cluster
 

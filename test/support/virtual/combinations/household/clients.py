@@ -19,6 +19,8 @@ class Kind(Enum):
     """They may wake it at first, but must not keep it cycling."""
     STRANGER = auto()
     """They must never wake it."""
+    APP = auto()
+    """They come from a node on which apps mount a share. They must not wake it if all those apps follow it."""
 
 
 @dataclass(eq=False, kw_only=True)
@@ -39,6 +41,7 @@ class Visit:
     """A person tries to use the machine, and has not got a connection yet.
 
     Attributes:
+        seconds: How long the use lasts once it has begun.
         pauses: The seconds after each remaining attempt. After the last pause, the person gives up.
         obstacles: What has hindered the wake so far, the latest last.
         has_woken: The machine was powered on for this client.
@@ -46,11 +49,13 @@ class Visit:
 
     client: Client
     pauses: list[float] = field(default_factory=list)
+    seconds: float = 0
     obstacles: list[str] = field(default_factory=list)
     has_woken: bool = False
 
 
 IGNORED_RANGE: Final = "192.0.2.40/30"
+NFS_PORT: Final = 2049
 _LAPTOP: Final = "192.0.2.21"
 _UNLISTED_PORT: Final = 80
 _SLOWER_THAN_A_SERIES: Final = 450

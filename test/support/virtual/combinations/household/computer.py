@@ -9,13 +9,16 @@ from homelab_api.meta import parse_duration
 from homelab_simulation.machines.machine import MANUAL_SENDER
 from homelab_simulation.machines.spec import Power
 from kube_sandbox.apimachinery import objects
+from virtual.combinations.household.apps import Role
 from virtual.combinations.household.world import BOOT_WINDOW, SILENT_SECONDS, Period
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from homelab_simulation.machines.machine import Machine
+    from virtual.combinations.household.apps import App
     from virtual.combinations.household.clients import Client, Visit
     from virtual.combinations.household.script import Script
+    from virtual.combinations.household.tasks import Task
     from virtual.combinations.household.world import World
 
 _USUAL_BOOT_SECONDS: Final = 60
@@ -74,6 +77,7 @@ class Display:
         causes: The name of each request, delay and condition that is shown, such as `Manual` or `InUse`.
         connection: The client and the port of the connection that wakes it.
         ignored: The same for each connection that is ignored.
+        missed_tasks: The names of the tasks that are shown as missed.
     """
 
     status: str = ""
@@ -81,6 +85,7 @@ class Display:
     causes: frozenset[str] = frozenset()
     connection: tuple[str, int] | None = None
     ignored: frozenset[tuple[str, int]] = frozenset()
+    missed_tasks: frozenset[str] = frozenset()
 
 
 @dataclass(eq=False)
@@ -103,6 +108,11 @@ class Computer:
 
         inhibited_until: A long command holds a systemd inhibitor until then.
         copying_until: The person copies files to it until then, without a login or an inhibitor.
+        task_until: A task of its own timetable runs until then.
+        importing_until: An app imports files until then. Only its counters show that.
+        load_until: Its counters show the load of tasks and apps until then.
+        tasks: Its own timetable.
+        apps: Each app that was deployed with a mount of its share, by name.
         foreign_guest_since: When the person started a guest without a slot, if that is running.
         answered_in_use: The last answer of its activity check reported the current use.
         check_failed: The last run of its activity check gave no answer.
@@ -144,6 +154,7 @@ class Computer:
         booted_at: When it last finished a boot.
         heartbeat: When it has had a heartbeat.
         use: When it was in use.
+        ordinary_mount: When an app that may not follow it had mounted its share.
         undrained: When it took pods, or a pod was bound to it.
         working_device: When its power device could report its state.
         working_check: When its activity check could answer.
@@ -176,6 +187,12 @@ class Computer:
     logged_in: bool = False
     inhibited_until: float = 0
     copying_until: float = 0
+    task_until: float = 0
+    importing_until: float = 0
+    import_began_at: float = 0
+    load_until: float = 0
+    tasks: list[Task] = field(default_factory=list)
+    apps: dict[str, App] = field(default_factory=dict)
     foreign_guest_since: float | None = None
     answered_in_use: bool = False
     check_failed: bool = False
@@ -222,6 +239,7 @@ class Computer:
     booted_at: float = -math.inf
     heartbeat: Period = field(default_factory=Period)
     use: Period = field(default_factory=Period)
+    ordinary_mount: Period = field(default_factory=Period)
     undrained: Period = field(default_factory=Period)
     working_device: Period = field(default_factory=Period)
     working_check: Period = field(default_factory=Period)
@@ -234,6 +252,7 @@ class Computer:
     def __post_init__(self) -> None:
         self._power = self.machine.power
         self._is_resuming = False
+        self._importer: App | None = None
         self.machine.on_change(self._on_power_change)
 
     # Configuration
@@ -390,18 +409,52 @@ class Computer:
         conditions = objects.status(self.node).get("conditions", ()) if self.node else ()
         return any((entry["type"], entry["status"]) == ("Ready", "True") for entry in conditions)
 
-    def is_in_use(self, *, ignore_logins: bool = False) -> bool:
+    @property
+    def ordinary_apps(self) -> list[App]:
+        """The apps that may keep it on."""
+        return [app for app in self.apps.values() if app.role is not Role.FOLLOWING]
+
+    @property
+    def requesting_pods(self) -> list[Pod]:
+        """The pods that may keep it on."""
+        following = {app.name for app in self.apps.values() if app.role is Role.FOLLOWING}
+        return [pod for pod in self.pods.values() if pod.workload not in following]
+
+    @property
+    def importer(self) -> App | None:
+        """The app that is importing files."""
+        return self._importer if self.world.now < self.importing_until else None
+
+    @property
+    def busy_until(self) -> float:
+        """The end of the load that its counters show."""
+        return max(self.copying_until, self.importing_until, self.load_until)
+
+    def has_work(self, *, ignore_logins: bool = False) -> bool:
+        """Return whether its check finds use without the counters."""
         if self.logged_in and not ignore_logins:
             return True
-        return self.world.now < max(self.inhibited_until, self.copying_until)
+        return self.world.now < max(self.inhibited_until, self.copying_until, self.task_until)
+
+    def is_in_use(self, *, ignore_logins: bool = False) -> bool:
+        return self.has_work(ignore_logins=ignore_logins) or self.importer is not None
 
     # Changes
+
+    def start_import(self, app: App, seconds: float) -> None:
+        self._importer, self.import_began_at = app, self.world.now
+        self.importing_until = self.world.now + seconds
+
+    def end_import(self, app: App) -> None:
+        if self.importer is app:
+            self.importing_until = self.world.now
 
     def sample(self) -> None:
         """Extend or end the periods of its past."""
         now = self.world.now
         self.heartbeat.update(now, is_true=self.has_heartbeat)
         self.use.update(now, is_true=self.is_in_use())
+        self.ordinary_mount.update(now, is_true=any(app.mounts for app in self.ordinary_apps))
         has_pods = any(pod.node is self for pod in self.pods.values())
         self.undrained.update(now, is_true=has_pods or self.accepts_pods)
         self.working_device.update(now, is_true=self.is_device_working)
@@ -542,6 +595,9 @@ class Computer:
         self.answered_in_use = False
         self.inhibited_until = 0
         self.copying_until = 0
+        self.task_until = 0
+        self.importing_until = 0
+        self.load_until = 0
 
 
 def to_seconds(duration: str) -> float:

@@ -10,11 +10,12 @@ from virtual.connections import VirtualWatcher
 if TYPE_CHECKING:
     import random
 
+    from homelab_api.meta import JsonObject
     from virtual.combinations.household.clients import Client
     from virtual.combinations.household.computer import Computer
     from virtual.runner import FaultyCluster
 
-_PAUSES: Final = ((10, 20, 30, 60, 120, 180, 240, 240), (180, 240, 240, 240))
+PAUSES: Final = ((10, 20, 30, 60, 120, 180, 240, 240), (180, 240, 240, 240))
 """A person retries for a quarter of an hour, either at once or after a while."""
 _AFTER_POWER_OFF: Final = (0, 15, 60, 200, 450, 900, 1500)
 _PLANNED_USES: Final = 3
@@ -33,9 +34,15 @@ class ConnectedHousehold(StandaloneHousehold):
     def _connect(self, computer: Computer) -> None:
         super()._connect(computer)
         if spec := computer.slot.get("wakeOnConnection"):
-            spec["ignoreClients"] = [IGNORED_RANGE]
-            computer.clients = self._watcher.segment(computer.name).clients = create_clients(spec["ports"])
-            computer.planned_uses = [self._rng.choice(_AFTER_POWER_OFF) for _ in range(_PLANNED_USES)]
+            computer.clients = self._watcher.segment(computer.name).clients = self._create_clients(spec)
+            computer.planned_uses = self._plan_uses()
+
+    def _create_clients(self, spec: JsonObject) -> list[Client]:
+        spec["ignoreClients"] = [IGNORED_RANGE]
+        return create_clients(spec["ports"])
+
+    def _plan_uses(self) -> list[float]:
+        return [self._rng.choice(_AFTER_POWER_OFF) for _ in range(_PLANNED_USES)]
 
     def _update_visibility(self, computer: Computer) -> None:
         super()._update_visibility(computer)
@@ -67,9 +74,8 @@ class ConnectedHousehold(StandaloneHousehold):
         if obstacle := self.judges[computer.name].connections.obstacle():
             visit.obstacles.append(obstacle)
         if client.is_connected and computer.is_reachable and not computer.has_power_off:
-            seconds = self._rng.choice(_USE_SECONDS)
-            computer.copying_until = max(computer.copying_until, self.world.now + seconds)
-            self.note(f"{computer.name}: {client.label} causes load for {seconds} s")
+            computer.copying_until = max(computer.copying_until, self.world.now + visit.seconds)
+            self.note(f"{computer.name}: {client.label} causes load for {visit.seconds:.0f} s")
             self._end_visit(computer, "served after its wake" if visit.has_woken else "served without its wake")
         elif self.world.now >= client.tried_at + visit.pauses[0]:
             del visit.pauses[0]
@@ -99,9 +105,12 @@ class ConnectedHousehold(StandaloneHousehold):
     def use(self, computer: Computer) -> str:
         if computer.visit or not (client := self._choose(computer, Kind.PERSON)):
             return ""
-        computer.visit = Visit(client, list(self._rng.choice(_PAUSES)))
-        self._watcher.retry(client)
+        self._begin_visit(computer, Visit(client, list(self._rng.choice(PAUSES)), self._rng.choice(_USE_SECONDS)))
         return f"the person wants to use it with {client.label}"
+
+    def _begin_visit(self, computer: Computer, visit: Visit) -> None:
+        computer.visit = visit
+        self._watcher.retry(visit.client)
 
     def start_mount_or_monitor(self, computer: Computer) -> str:
         return self._start(computer, Kind.ENDLESS)
@@ -123,7 +132,7 @@ class ConnectedHousehold(StandaloneHousehold):
         return self._rng.choice(clients) if clients else None
 
     def stop_client(self, computer: Computer) -> str:
-        if not (started := [each for each in computer.clients if each.is_started]):
+        if not (started := [each for each in computer.clients if each.is_started and each.kind is not Kind.APP]):
             return ""
         client = self._rng.choice(started)
         self._watcher.disconnect(client)

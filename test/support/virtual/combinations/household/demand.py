@@ -6,6 +6,7 @@ Some cases are in doubt. So `is_wanted` tells when the operator must act, and `m
 import math
 from typing import TYPE_CHECKING, Final
 
+from virtual.combinations.household.apps import Role
 from virtual.combinations.household.clients import Kind
 from virtual.combinations.household.computer import to_seconds
 from virtual.combinations.household.world import BOOT_WINDOW, SILENT_SECONDS, Period
@@ -15,6 +16,7 @@ if TYPE_CHECKING:
 
     from virtual.combinations.household.clients import Client
     from virtual.combinations.household.computer import Computer, Pod
+    from virtual.combinations.household.tasks import Task
 
 UPS_SECONDS: Final = 15
 """Until the operator has read the UPS."""
@@ -32,6 +34,10 @@ _CHECK_SECONDS: Final = 900
 _RESTORED_SECONDS: Final = 120
 _REPORTED_SECONDS: Final = 360
 """How long the watcher reports a connection after the last attempt."""
+_TASK_LEAD_SECONDS: Final = BOOT_WINDOW - 30
+"""A task certainly requests its machine this long before its time."""
+_SHORTEST_SLEEP: Final = 360
+"""A machine may stay on if a task requests it within this time."""
 
 
 class Demand:
@@ -126,8 +132,22 @@ class Demand:
         return not has_responded and world.now < world.noticeable_at(asked_at + renewed_for) + BOOT_WINDOW
 
     def _may_await_connection(self) -> bool:
-        times = [each.intercepted_at for each in self.computer.clients if each.kind is not Kind.STRANGER]
-        return bool(times) and self._may_await_wake(max(times), _REPORTED_SECONDS)
+        times = [each.intercepted_at for each in self.computer.clients if each.kind not in {Kind.STRANGER, Kind.APP}]
+        return bool(times) and (self._may_await_wake(max(times), _REPORTED_SECONDS) or self.may_await_mount())
+
+    def may_await_mount(self) -> bool:
+        """Return whether a connection from the mount of an app that does not follow the machine may still count."""
+        computer = self.computer
+        tried_at = max((each.intercepted_at for each in computer.clients if each.kind is Kind.APP), default=-math.inf)
+        return self._may_await_wake(min(tried_at, computer.ordinary_mount.last_at), _REPORTED_SECONDS)
+
+    def may_await_task(self, early: float = _SHORTEST_SLEEP) -> bool:
+        """Return whether a task may request the machine now, or within `early` seconds."""
+        computer = self.computer
+        tasks = (task for task in computer.tasks if task.may_wake)
+        return any(
+            each.is_near(self._world.now, before=BOOT_WINDOW + early, after=computer.idle_timeout) for each in tasks
+        )
 
     def waking_client(self) -> Client | None:
         """Return the client that is shown to wake the machine. Of two with the same address, prefer the active one."""
@@ -142,11 +162,20 @@ class Demand:
         requests = {each.computer.name for each in self.dependents if each.is_wanted() and not each.may_back_off()}
         if self.is_window_open() and computer.mode != "OnDemand":
             requests.add("its window")
+        requests |= {task.name for task in computer.tasks if self._is_task_due(task)}
         if computer.wakes_on_demand:
             requests |= {pod.workload for pod in computer.pods.values() if self.is_request(pod)}
         return requests
 
+    def _is_task_due(self, task: Task) -> bool:
+        return task.must_wake and task.due_at - self._world.now <= _TASK_LEAD_SECONDS
+
     def is_request(self, pod: Pod) -> bool:
+        """Return whether the pod certainly requests the machine."""
+        app = self.computer.apps.get(pod.workload)
+        return self.is_needed_by(pod) and (app is None or app.role is Role.ORDINARY)
+
+    def is_needed_by(self, pod: Pod) -> bool:
         """Return whether the pod certainly needs the machine."""
         if self.computer.is_standalone:
             return pod.is_bound and (pod.node is None or pod.node.has_heartbeat)
@@ -161,10 +190,10 @@ class Demand:
             return False
         # A guest that has just lost its host still looks like a running dependent.
         is_needed = any(each.may_be_wanted() or each.computer.has_ready_node for each in self.dependents)
-        has_pods = computer.wakes_on_demand and bool(computer.pods)
+        has_pods = computer.wakes_on_demand and bool(computer.requesting_pods)
         is_in_doubt = is_needed or has_pods or now < computer.on_until or self.may_be_restored
         may_await_wake = self._may_await_wake(computer.woken_at) or self._may_await_connection()
-        return is_in_doubt or may_await_wake or bool(self.requests())
+        return is_in_doubt or may_await_wake or self.may_await_task(_FIRST_RESPONSE_SECONDS) or bool(self.requests())
 
     # What overrules requests
 

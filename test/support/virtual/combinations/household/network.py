@@ -110,7 +110,7 @@ class Network(threading.local):
     def _answers(self) -> bool:
         return self._computer.plugged_in and self._computer.machine.power in {Power.UP, Power.STOPPING}
 
-    def _connect(self, address: tuple[str, int], timeout: float) -> Any:
+    def _connect(self, address: tuple[str, int], timeout: float, **_: object) -> Any:
         is_ssh_down = self._computer.fault is Fault.CONNECTION or self._cluster.seconds < self._ssh_down_until
         if not self._answers() or (is_ssh_down and address[1] == 22):
             self._clock.request("wait", timeout)

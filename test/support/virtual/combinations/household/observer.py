@@ -1,6 +1,7 @@
-"""Copies the Nodes, the workloads' pods and the displayed status from the API server to each `Computer`."""
+"""Copies the Nodes, the workloads, their pods and the displayed status from the API server to each `Computer`."""
 
 import re
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
@@ -8,19 +9,20 @@ from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.views.connections import connection_report
 from homelab_autoscaler.views.machine import group_by_slot
 from homelab_autoscaler.views.snapshot import PoolSnapshot
+from homelab_autoscaler.views.timetable import timetable_lines
 from kube_sandbox.apimachinery import objects
 from virtual.combinations.household.computer import Display, Pod
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-
     from homelab_api.meta import JsonObject
     from kube_sandbox.apiserver.store.objects import Change
+    from virtual.combinations.household.apps import App
     from virtual.combinations.household.computer import Computer
     from virtual.combinations.household.person import Household
 
 TOLERATE_ALL: Final = [{"operator": "Exists"}]
 _CONNECTION: Final = re.compile(r"([\d.]+), port (\d+)")
+_MISSED_TASK: Final = re.compile(r"missed its task (\S+)")
 
 
 class Observer:
@@ -34,19 +36,26 @@ class Observer:
         name, is_gone = change.stored.key.name, change.type == "DELETED"
         if change.collection == "/pods":
             self._on_pod(change.stored.load(), is_gone=is_gone)
+        elif change.collection == "apps/deployments":
+            self._on_deployment(name, objects.spec(change.stored.load()).get("replicas", 1))
         elif change.collection == "/nodes" and (computer := self._computer_of_node(name)):
             self._on_node(computer, None if is_gone else change.stored.load())
         elif change.collection == f"{names.GROUP}/nodes" and (computer := self._computer_of_node(f"node-{name}")):
             slot = change.stored.load()
-            computer.display = _read_display(objects.status(slot), self._ignored(slot) if computer.clients else ())
+            computer.display = _read_display(objects.status(slot))
+            if computer.clients:
+                computer.display = self._with_details(computer.display, slot)
 
-    def _ignored(self, slot: JsonObject) -> Iterator[tuple[str, int]]:
-        """Yield each client and port that `explain` and the web UI show as ignored now."""
+    def _with_details(self, display: Display, slot: JsonObject) -> Display:
+        """Add the ignored clients and the missed tasks that `explain` and the web UI show now."""
         cluster = self._household.cluster
         (machine,) = group_by_slot(PoolSnapshot(slots=(Node.from_json(slot),), at=cluster.time.now()))
-        for client in connection_report(machine.slot_snapshot(cluster.settings), cluster.settings).ignored_clients:
-            if client.port and "is ignored" in client.text:
-                yield client.address, client.port
+        snapshot = machine.slot_snapshot(cluster.settings)
+        clients = connection_report(snapshot, cluster.settings).ignored_clients
+        ignored = {(each.address, each.port) for each in clients if each.port and "is ignored" in each.text}
+        lines = timetable_lines(snapshot, cluster.settings)
+        missed = {name for line in lines for name in _MISSED_TASK.findall(line.text)}
+        return replace(display, ignored=frozenset(ignored), missed_tasks=frozenset(missed))
 
     def _computer_of_node(self, name: str | None) -> Computer | None:
         return next((each for each in self._household.machines if f"node-{each.name}" == name), None)
@@ -60,12 +69,23 @@ class Observer:
         if cordoned_at is not None and cordoned_at > computer.heartbeat.since:
             self._household.counts["take-backs"] += 1
 
+    def _on_deployment(self, name: str, replicas: int) -> None:
+        for computer in self._household.machines:
+            if app := computer.apps.get(name):
+                if app.replicas and not replicas:
+                    self._household.note(f"    {name} is stopped")
+                    self._household.counts["stopped apps"] += 1
+                    self._household.judges[computer.name].apps.on_stop(app)
+                app.scale(replicas, computer.world.now)
+
     def _on_pod(self, body: JsonObject, *, is_gone: bool) -> None:
         name, workload = objects.name(body), objects.labels(body).get("app")
         if workload is None:
             return
         pod = self._read_pod(body, workload)
         for computer in self._household.machines:
+            if (app := computer.apps.get(workload)) and pod.is_bound:
+                _on_app_pod(computer, app, body, is_gone=is_gone)
             before = computer.pods.pop(name, None)
             is_known = workload in computer.workloads or before is not None
             if is_known and not is_gone and not objects.is_finished_pod(body):
@@ -91,7 +111,23 @@ class Observer:
         )
 
 
-def _read_display(status: JsonObject, ignored: Iterable[tuple[str, int]]) -> Display:
+def _on_app_pod(computer: Computer, app: App, body: JsonObject, *, is_gone: bool) -> None:
+    """An app writes to the share while it starts, and until its containers have ended."""
+    name, now = objects.name(body), computer.world.now
+    if computer.is_reachable and name not in app.unmounting:
+        computer.load_until = max(computer.load_until, now)
+    if objects.is_deleting(body) and name not in app.unmounting:
+        computer.end_import(app)
+    if is_gone:
+        app.mounts.discard(name)
+        app.unmounting.pop(name, None)
+        return
+    app.mounts.add(name)
+    if objects.is_finished_pod(body):
+        app.unmounting.setdefault(name, now)
+
+
+def _read_display(status: JsonObject) -> Display:
     """Return what `status` and `explain` show. A condition counts only if its message is part of the shown reason."""
     conditions = {entry["type"]: entry for entry in status.get("conditions", ())}
     text = conditions.pop("Ready", {}).get("message", "")
@@ -101,7 +137,7 @@ def _read_display(status: JsonObject, ignored: Iterable[tuple[str, int]]) -> Dis
         message = entry.get("message", "").rstrip(".")
         if message and message in text:
             causes |= {entry["type"], entry["reason"]}
-    return Display(status.get("displayStatus", ""), text, frozenset(causes), _waking(status), frozenset(ignored))
+    return Display(status.get("displayStatus", ""), text, frozenset(causes), _waking(status))
 
 
 def _waking(status: JsonObject) -> tuple[str, int] | None:

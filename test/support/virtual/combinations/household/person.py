@@ -3,7 +3,7 @@
 import contextlib
 import math
 from collections import Counter
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from functools import partial
 from pathlib import Path
@@ -72,6 +72,15 @@ class _Cancelled(BaseException):
     """Ctrl-C. A real KeyboardInterrupt still stops the test."""
 
 
+@dataclass(frozen=True)
+class Setup:
+    """How one machine of an example is set up. `behaviour` has fields of `Behaviour`."""
+
+    behaviour: JsonObject
+    untested: bool = False
+    has_check: bool = True
+
+
 class Household(Homelab):
     """Each action returns a description for the timeline, or "" if it is not possible now.
 
@@ -106,14 +115,30 @@ class Household(Homelab):
         cluster.settings = cluster.settings.model_copy(update={"probe_after": Settings().probe_after})
         cluster.create_namespace(names.AGENT_NAMESPACE)
         self.note(f"example: {example}")
-        self._create_pools(read_example(example))
+        bodies = read_example(example)
+        self._vary_example(bodies)
+        self._create_pools(bodies)
         cluster.start()
         self.run(30)
 
-    def _create_pools(self, bodies: list[JsonObject]) -> None:
+    def _vary_example(self, bodies: list[JsonObject]) -> None:
         variation = self._rng.choice(({}, {"manualPowerOn": None}, {"nodeObjects": "Keep"}))
         self.note(f"variation of its pools: {variation}")
-        pools = {body["metadata"]["name"]: body["spec"] | variation for body in bodies if body["kind"] == "Group"}
+        for body in bodies:
+            if body["kind"] == "Group":
+                body["spec"] |= variation
+
+    def _choose_setup(self) -> Setup:
+        rng = self._rng
+        behaviour = {
+            "boot_seconds": rng.choice((10, 30, 60)),
+            "stop_seconds": rng.choice((5, 5, 20, 20, 90, 300, 420)),
+            "announce_shutdown": rng.random() < 0.3,
+        }
+        return Setup(behaviour, untested=rng.random() < 0.2, has_check=rng.random() < 0.75)
+
+    def _create_pools(self, bodies: list[JsonObject]) -> None:
+        pools = {body["metadata"]["name"]: body["spec"] for body in bodies if body["kind"] == "Group"}
         for name, spec in pools.items():
             self.cluster.apply_group(name, **{"adoptRunningMachines": True} | spec)
         for body in bodies:
@@ -121,28 +146,22 @@ class Household(Homelab):
                 self._add_computer(body, pools)
 
     def _add_computer(self, slot: JsonObject, pools: dict[str, JsonObject]) -> None:
-        cluster, rng, metadata = self.cluster, self._rng, slot["metadata"]
+        cluster, setup, metadata = self.cluster, self._choose_setup(), slot["metadata"]
         name, group = metadata["name"], metadata["labels"][names.LABEL_GROUP]
-        behaviour = {
-            "boot_seconds": rng.choice((10, 30, 60)),
-            "stop_seconds": rng.choice((5, 5, 20, 20, 90, 300, 420)),
-            "announce_shutdown": rng.random() < 0.3,
-        }
         cluster.add_machine(
-            name, on=True, group=group, create_slot=False, join_refused="probe" in slot["spec"], **behaviour
+            name, on=True, group=group, create_slot=False, join_refused="probe" in slot["spec"], **setup.behaviour
         )
         cluster.change_node_spec(name, address=f"192.0.2.{100 + len(self.machines)}")
         computer = Computer(self.world, cluster.simulated_machine(name), pools[group], slot["spec"])
-        computer.untested = rng.random() < 0.2
+        computer.untested = setup.untested
         self.machines.append(computer)
         self.demands[name] = Demand(computer, self.demands)
         self.judges[name] = Judges(self.demands[name])
         self._connect(computer)
-        has_check = rng.random() < 0.75
-        slot["spec"]["activityCheck"] = ACTIVITY_CHECK if has_check else None
+        slot["spec"]["activityCheck"] = ACTIVITY_CHECK if setup.has_check else None
         cluster.scripts.counters[name] = Counters()
         cluster.scripts.use[name] = SimpleNamespace(answer=partial(self._answer_check, computer))
-        self.note(f"machine {name}: untested={computer.untested}, {has_check=}, {behaviour}")
+        self.note(f"machine {name}: {setup}")
         metadata["namespace"] = NAMESPACE
         if computer.is_standalone:
             cluster.until("the machine is up", lambda: computer.is_up, step=10)
@@ -164,7 +183,8 @@ class Household(Homelab):
         computer.check_failed = not computer.plugged_in or computer.fault is Fault.CHECK
         if computer.check_failed:
             return "command not found" if computer.plugged_in else None
-        is_in_use = computer.is_in_use(ignore_logins="--ignore-logins" in command)
+        self.cluster.scripts.counters[computer.name].busy_until = computer.busy_until
+        is_in_use = computer.has_work(ignore_logins="--ignore-logins" in command)
         computer.answered_in_use = is_in_use
         self.counts["answers in use"] += is_in_use
         return "in use: the person works" if is_in_use else "idle"
@@ -546,11 +566,11 @@ class Household(Homelab):
         }
         return name, {"metadata": {"labels": {"app": name, "kind": kind}}, "spec": spec | pod}
 
-    def _create_workload(self, computer: Computer, resource: Any, name: str, spec: JsonObject) -> None:
+    def _create_workload(self, computer: Computer, resource: Any, name: str, spec: JsonObject, **metadata: Any) -> None:
         for each in self.machines:
             if each is computer or spec["template"]["spec"]["nodeSelector"][HOSTNAME] == f"node-{each.name}":
                 each.workloads[name] = resources.path(resource, NAMESPACE, name)
-        body = {"metadata": {"name": name}, "spec": spec}
+        body = {"metadata": {"name": name, **metadata}, "spec": spec}
         run_sync(self.cluster.plane.server.local().create(resources.path(resource, NAMESPACE), body))
 
     def delete_workloads(self, computer: Computer) -> str:

@@ -5,6 +5,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from virtual.combinations.household.connected import ConnectedHousehold
+from virtual.combinations.household.nas import NasHousehold
 from virtual.combinations.household.network import Network
 from virtual.combinations.household.person import STEP_SECONDS, Household, read_example
 from virtual.combinations.household.standalone import StandaloneHousehold
@@ -20,7 +21,7 @@ _ACTION_COUNT: Final = 22
 _PAUSES: Final = (2, 15, 45, 150, 150, 400, 800)
 _WIND_DOWN_STEP: Final = 300
 _QUIET_SECONDS: Final = 1800
-"""The run lasts at least this long after the last action, and after the last change of power."""
+"""The run lasts at least this long after the last action, the last use and the last change of power."""
 _IDLE_SECONDS: Final = 3 * 3600
 """It lasts this long after the last action while an unwanted machine is on. That is longer than any `keepFor`."""
 _USUAL: Final = {
@@ -100,6 +101,17 @@ _CONNECTED: Final = {
     ConnectedHousehold.kill_watcher: 3,
 }
 """The wind-down does not stop the clients, because the machine has to settle while they are running."""
+_NAS: Final = {
+    NasHousehold.deploy_app: 8,
+    NasHousehold.start_import: 8,
+    NasHousehold.let_app_follow: 6,
+    NasHousehold.remove_app_annotation: 2,
+    NasHousehold.raise_replicas: 4,
+    NasHousehold.add_task: 6,
+}
+_NAS_OPENING: Final = (NasHousehold.deploy_app, NasHousehold.add_task)
+"""Most seeds begin with each of these, so that the other actions meet an app and a task."""
+_NAS_OUTCOMES: Final = ("stopped apps", "tasks that ran", "missed tasks")
 _OUTCOMES: Final = (
     "take-backs",
     "refusals",
@@ -131,9 +143,13 @@ class HouseholdScenario:
             )
         if any("wakeOnConnection" in spec for spec in specs):
             household_type, self._usual = ConnectedHousehold, self._usual | _CONNECTED
+        outcomes, self._opening = _OUTCOMES, ()
+        if example == "nas":
+            household_type, self._usual, outcomes = NasHousehold, self._usual | _NAS, outcomes + _NAS_OUTCOMES
+            self._opening = _NAS_OPENING
         self.household = household_type(cluster, random.Random(f"household {seed}"))
         actions = [action.__name__ for action in self._usual | _OCCASIONAL | self._undo]
-        self.household.counts.update(dict.fromkeys((*actions, *_OUTCOMES), 0))
+        self.household.counts.update(dict.fromkeys((*actions, *outcomes), 0))
         self._cluster = cluster
         self._example = example
         self._rng = random.Random(seed)
@@ -155,6 +171,9 @@ class HouseholdScenario:
         actions = [action for action, weight in weights.items() for _ in range(weight)]
         with Network(household).installed():
             household.apply_example(self._example)
+            for action in self._opening:
+                if rng.random() < 0.75:
+                    household.act(action, household.machines[0])
             for _ in range(_ACTION_COUNT):
                 while not household.act(rng.choice(actions), rng.choice(household.machines)):
                     pass  # Most actions are possible only in some states.
@@ -210,7 +229,9 @@ class HouseholdScenario:
         household, now = self.household, self._cluster.seconds
         if now < max(acted_at, household.world.operator_since) + _QUIET_SECONDS:
             return False
-        if any(each.visit for each in household.machines):
+        if any(each.visit or now < each.use.last_at + _QUIET_SECONDS for each in household.machines):
+            return False
+        if any(not task.runs for each in household.machines for task in each.tasks):
             return False
         if now >= acted_at + _IDLE_SECONDS:  # A claim that has just ended is not stuck.
             return all(not each.drivers and now >= each.changed_at + _QUIET_SECONDS for each in household.machines)

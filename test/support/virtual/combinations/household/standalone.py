@@ -18,8 +18,9 @@ if TYPE_CHECKING:
     from homelab_simulation.machines.machine import Machine
     from virtual.combinations.household.computer import Computer
 
-_ALWAYS_ON: Final = "always-on"
+ALWAYS_ON: Final = "always-on"
 """A node without a slot."""
+ALWAYS_ON_ADDRESS: Final = "192.0.2.10"
 _UPS: Final = UPS_SPEC | {"shedAfter": "30s", "resumeAfter": "2m"}
 _WRONG_PORT: Final = 9
 _BMC: Final = {"ipmi": {"address": "192.0.2.32", "secretName": "backup-ipmi", "hardAfterSeconds": 200}}
@@ -28,7 +29,7 @@ _BMC: Final = {"ipmi": {"address": "192.0.2.32", "secretName": "backup-ipmi", "h
 class StandaloneHousehold(Household):
     """The household of an example that has a standalone machine."""
 
-    def _create_pools(self, bodies: list[JsonObject]) -> None:
+    def _vary_example(self, bodies: list[JsonObject]) -> None:
         """Sometimes remove `wakeOnDemand`, add a UPS, or add a backup node that may depend on the machine."""
         if self._rng.random() < 0.2:
             del bodies[0]["spec"]["wakeOnDemand"]
@@ -38,7 +39,11 @@ class StandaloneHousehold(Household):
         if self._rng.random() < 0.4:
             for pool in (body["spec"] for body in bodies if body["kind"] == "Group"):
                 pool["ups"] = _UPS
-        self.cluster.add_machine(_ALWAYS_ON, on=True, group="none", create_slot=False, boot_seconds=1)
+        super()._vary_example(bodies)
+
+    def _create_pools(self, bodies: list[JsonObject]) -> None:
+        self.cluster.add_machine(ALWAYS_ON, on=True, group="none", create_slot=False, boot_seconds=1)
+        self.cluster.change_node_spec(ALWAYS_ON, address=ALWAYS_ON_ADDRESS)
         super()._create_pools(sorted(bodies, key=lambda body: "dependsOn" in body["spec"]))
 
     def _add_backup_node(self, bodies: list[JsonObject]) -> None:
@@ -85,7 +90,7 @@ class StandaloneHousehold(Household):
         node = self._rng.choice([each for each in self.machines if each is computer or not each.is_standalone])
         name, template = super()._pod_template(kind, node, **pod)
         if node is computer:
-            template["spec"]["nodeSelector"] = {HOSTNAME: f"node-{_ALWAYS_ON}"}
+            template["spec"]["nodeSelector"] = {HOSTNAME: f"node-{ALWAYS_ON}"}
         if kind == "backup" or self._rng.random() < 0.5:
             template["spec"]["volumes"] = [{"name": "share", "nfs": {"server": computer.probe[1]["host"], "path": "/"}}]
         else:

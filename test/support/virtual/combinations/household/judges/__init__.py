@@ -7,9 +7,11 @@ scheduler reads, and what `status` and `explain` show. This package must not imp
 import math
 from typing import TYPE_CHECKING
 
+from virtual.combinations.household.judges.apps import AppJudge
 from virtual.combinations.household.judges.availability import AvailabilityJudge
 from virtual.combinations.household.judges.connections import ConnectionJudge
 from virtual.combinations.household.judges.lost_work import LostWorkJudge
+from virtual.combinations.household.judges.tasks import TaskJudge
 from virtual.combinations.household.judges.waste import WasteJudge
 
 if TYPE_CHECKING:
@@ -30,6 +32,8 @@ class Judges:
         self.availability = AvailabilityJudge(demand, self._report)
         self.waste = WasteJudge(demand, self._report)
         self.connections = ConnectionJudge(demand, self._report)
+        self.apps = AppJudge(demand, self._report)
+        self.tasks = TaskJudge(demand, self._report)
         self._computer = demand.computer
         self._startup_at = -math.inf
 
@@ -39,12 +43,16 @@ class Judges:
         self.availability.sample()
         self.waste.sample()
         self.connections.sample()
+        self.apps.sample()
+        self.tasks.sample()
 
     def on_action(self) -> None:
         """Note that the person has done something, which explains further evictions and power cycles."""
         self.availability.on_action()
         self.waste.on_action()
         self.connections.on_action()
+        self.apps.on_action()
+        self.tasks.on_action()
 
     def on_power_on_command(self, job_began_at: float) -> None:
         """Check a power-on command that reaches a machine that is off."""
@@ -64,6 +72,7 @@ class Judges:
         """Check a power-off command when it arrives, whether or not the machine obeys it."""
         self.lost_work.on_power_off_command()
         self.availability.on_power_off_command()
+        self.apps.on_power_off_command()
 
     def _report(self, rule: Rule, text: str) -> None:
         self.violations.setdefault(rule, (self._computer.world.now, f"{rule}: {self._computer.name} {text}"))

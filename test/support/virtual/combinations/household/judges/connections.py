@@ -71,6 +71,8 @@ class ConnectionJudge:
             self._wakes.clear()
         elif client.kind is Kind.STRANGER:
             self._report(Rule.WOKEN_BY_STRANGER, f"was powered on for {client.label}")
+        elif client.kind is Kind.APP and not self._demand.may_await_mount():
+            self._report(Rule.WOKEN_BY_APP, "was powered on for the mount of an app that follows it")
         else:
             self._wakes[client] += 1
             if self._wakes[client] > _MAX_WAKES:

@@ -171,7 +171,7 @@ class LostWorkJudge:
         return {
             name: pod
             for name, pod in self._computer.pods.items()
-            if pod.mounts_share and (self._demand.is_request(pod) or (pod.is_running and pod.node and pod.node.is_up))
+            if pod.mounts_share and (self._demand.is_needed_by(pod) or (pod.is_running and pod.node and pod.node.is_up))
         }
 
     def _must_be_shed(self) -> bool:

@@ -11,6 +11,7 @@ class Rule(StrEnum):
     INTERRUPTED_BOOT = "interrupted boot"
     INTERRUPTED_USE = "interrupted use"
     INTERRUPTED_SCRIPT = "interrupted script"
+    INTERRUPTED_IMPORT = "interrupted import"
     LOST_HOST = "lost host"
     LOST_SHARE = "lost share"
     DOOMED_POD = "doomed pod"
@@ -24,12 +25,17 @@ class Rule(StrEnum):
     REFUSED_REQUEST = "refused request"
     EVICTION_LOOP = "eviction loop"
     MISSED_USE = "missed use"
+    MISSED_TASK = "missed task"
+    UNREPORTED_TASK = "unreported task"
+    APP_NOT_RESTORED = "app not restored"
+    NEEDLESS_STOP = "needless stop"
 
     # Waste
     NO_TRUE_REASON = "no true reason"
     ENDLESS_CYCLE = "endless cycle"
     WOKEN_AGAIN = "woken again"
     WOKEN_BY_STRANGER = "woken by a stranger"
+    WOKEN_BY_APP = "woken by an app"
 
 
 type Report = Callable[[Rule, str], None]

@@ -18,6 +18,8 @@ _UNEXPLAINED_SECONDS: Final = 1200
 """This covers every short wait, such as two activity checks or a drain, and the time to update the status."""
 _SHUTDOWN_PAUSE: Final = 1800
 _RETURN_GRACE_SECONDS: Final = 600
+_APP_STOP_SECONDS: Final = 300
+"""For the pods of an app to end, and for the two checks that follow."""
 _FLAPPING_LIMIT: Final = 6
 _QUICK_RETURN_SECONDS: Final = 1200
 """From a power-off command until the machine is back. This includes a slow shutdown."""
@@ -52,16 +54,19 @@ class WasteJudge:
             "Wake": self._is_kept_after_boot,
             "Connection": self._has_just_booted,
             "Dependency": self._has_dependent,
+            "Timetable": demand.may_await_task,
             # Delays and conditions
             "JustBooted": self._has_just_booted,
             "ReturnGrace": self._was_just_returned,
             "Reclaimed": self._is_reclaimed,
             "PoweredOnByOwner": self._is_reclaimed,
-            "InUse": self._has_guest,
+            "InUse": self._has_guest_or_open_file,
             "ActivityUnknown": self._has_failing_check,
             "LeftOn": self._lacks_check,
             "DependentRunning": self._has_dependent,
             "Mounted": self._has_pods,
+            "StoppingApps": self._has_just_stopped_app,
+            "AppsRestarted": self._has_just_restored_app,
             "DrainBlocked": self._has_pods,
             "PowerCut": demand.is_on_ups,
             "PowersOnByItself": self._restarts_by_itself,
@@ -76,7 +81,7 @@ class WasteJudge:
 
     def sample(self) -> None:
         computer, now = self._computer, self._world.now
-        self._needed.update(now, is_true=bool(computer.pods) or self._demand.wanted.is_current)
+        self._needed.update(now, is_true=bool(computer.requesting_pods) or self._demand.wanted.is_current)
         self._count_quick_return()
         self._unexplained.update(now, is_true=self._is_idle() and not self._is_explained())
         if self._unexplained.seconds > _UNEXPLAINED_SECONDS:
@@ -157,9 +162,10 @@ class WasteJudge:
     def _is_reclaimed(self) -> bool:
         return self._computer.reclaimed or self._demand.may_be_with_owner
 
-    def _has_guest(self) -> bool:
+    def _has_guest_or_open_file(self) -> bool:
         """Any other use means that the machine is not idle."""
-        return self._computer.has_running_guest
+        computer = self._computer
+        return computer.has_running_guest or any(app.has_open_file for app in computer.ordinary_apps)
 
     def _has_failing_check(self) -> bool:
         return self._computer.has_check and not self._computer.is_check_working
@@ -174,7 +180,17 @@ class WasteJudge:
         return any(each.computer.machine.is_on or each.may_be_wanted() for each in self._demand.dependents)
 
     def _has_pods(self) -> bool:
-        return any(pod.is_bound for pod in self._computer.pods.values())
+        return any(pod.is_bound for pod in self._computer.requesting_pods)
+
+    def _has_just_stopped_app(self) -> bool:
+        stopped = (app for app in self._computer.apps.values() if not app.replicas)
+        return any(self._world.now < self._world.noticeable_at(app.stopped_at) + _APP_STOP_SECONDS for app in stopped)
+
+    def _has_just_restored_app(self) -> bool:
+        """Return whether a power-off was cancelled within the idle timeout, after it had stopped an app."""
+        computer = self._computer
+        restored = (app for app in computer.apps.values() if app.stopped_at > computer.booted_at)
+        return any(self._world.now < app.restored_at + computer.idle_timeout for app in restored)
 
     def _restarts_by_itself(self) -> bool:
         if self._quick_returns < 2:
