@@ -177,7 +177,7 @@ SCENARIOS ?= cluster and not kubelet and not exhaustive
 SAMPLE := $(CI)
 SAMPLE_FLAGS := $(if $(SAMPLE),--suite=short)
 
-TOOLS := servers real-server chosen-server helm chromium prometheus
+TOOLS := servers firewall real-server chosen-server helm chromium prometheus
 
 .PHONY: tools
 tools: $(TOOLS) $(INSTALLED)-chart
@@ -194,7 +194,7 @@ test-cluster: $(TEST_ENV)
 	@$(BIN)/python -m pytest -v --tb=short -m '$(SCENARIOS)' -p no:randomly test/e2e/cluster $(ARGS)
 
 # Network tools and real servers for the tests of the power drivers, the activity check and the watcher.
-SERVERS := busybox cron curl dhcpcd-base dnsmasq-base dropbear-bin e2fsprogs gnutls-bin ipmitool iproute2 iputils-ping jq libvirt-clients mosquitto mosquitto-clients nftables nginx-light nut-server openipmi openssh-server openssl procps restic rsync samba screen smbclient snmp snmpd sudo tmux
+SERVERS := busybox cron curl dhcpcd-base dnsmasq-base dropbear-bin e2fsprogs gnutls-bin ipmitool iproute2 iptables iputils-ping jq libvirt-clients mosquitto mosquitto-clients nftables nginx-light nut-server openipmi openssh-server openssl procps python3 restic rsync samba screen smbclient snmp snmpd sudo tmux
 TALOS := $(abspath $(VENV))/talos
 
 .PHONY: servers
@@ -221,12 +221,20 @@ real-server: $(TEST_ENV)
 	@test -n "$$KUBEBUILDER_ASSETS" -o -x $(REAL)/bin/kube-apiserver || \
 		$(CONDA) $(REAL) --no-deps kubernetes-server=1.34.3 etcd=3.4.16
 
+FIREWALL := $(abspath $(VENV))/firewall
+# ufw and fail2ban are only unpacked, because installing them would start their services on this computer.
+.PHONY: firewall
+firewall: servers
+	@test -d $(FIREWALL)/root || { $(call apt,) && mkdir -p $(FIREWALL) && cd $(FIREWALL) && \
+		apt-get download -qq -o APT::Sandbox::User=root ufw fail2ban && \
+		for package in *.deb; do dpkg -x $$package unpacked || exit; done && cp -r unpacked/lib unpacked/usr && mv unpacked root; }
+
 FRAMES ?= frames and not exhaustive
 # Test the watcher with real frames in network namespaces (needs root and micromamba). The tests mostly wait.
 .PHONY: test-connections
-test-connections: servers real-server
+test-connections: firewall real-server
 	@$(AS_ROOT) env PATH="$$PATH:/usr/sbin:/sbin" REAL_CONTROL_PLANE=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} \
-		$(BIN)/python -m pytest -m '$(FRAMES)' test/integration/connections $(ARGS)
+		FIREWALL_PACKAGES=$(FIREWALL)/root $(BIN)/python -m pytest -m '$(FRAMES)' test/integration/connections $(ARGS)
 
 .PHONY: helm
 helm: $(INSTALLED)-installer
@@ -237,8 +245,9 @@ helm: $(INSTALLED)-installer
 test-chart: real-server helm $(INSTALLED)-chart
 	@command -v lua5.1 >/dev/null || $(call apt,lua5.1)
 	@env -u KUBEBUILDER_ASSETS $(CHART_TESTS) test/chart \
-		-k 'not $(if $(SAMPLE),test_a_release,test_a_release_adopts) and not test_health_checks'
-	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(CHART_TESTS) test/chart -k 'test_a_release or test_health_checks'
+		-k 'not $(if $(SAMPLE),test_a_release,test_a_release_adopts) and not test_health_checks and not test_following_apps'
+	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(CHART_TESTS) test/chart \
+		-k 'test_a_release or test_health_checks or test_following_apps'
 
 # Upgrade from each earlier release with Helm (needs micromamba and the full Git history).
 # With RECORD=FORMAT, write the objects that the release with this format stores to test/upgrade/stored/ instead.

@@ -44,6 +44,8 @@ class Target(Message):
     """A machine that connections may wake.
 
     Attributes:
+        ssh_ports: Those of `ports` that may allow only a few connections.
+        probed_ports: Those of `ssh_ports` that the operator probes. They count as open unless the machine is down.
         mac: The MAC address at which the machine last responded, if a watcher has seen that.
         wake_mac: The MAC address for Wake-on-LAN. It differs from `mac` if the machine has a bridge or a bond.
         boot_id: Identifies the machine's latest boot, and the time after it in which the machine is down.
@@ -53,6 +55,8 @@ class Target(Message):
 
     address: IPv4Address
     ports: Annotated[tuple[Port, ...], Field(min_length=1)]
+    ssh_ports: tuple[Port, ...] = ()
+    probed_ports: tuple[Port, ...] = ()
     ignore_clients: tuple[IPv4Network, ...] = ()
     mac: Mac | None = None
     wake_mac: Mac | None = None

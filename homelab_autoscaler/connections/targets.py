@@ -10,6 +10,7 @@ from homelab_autoscaler.lifecycle.jobs.command import wake_on_lan_mac
 from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.connection_record import ConnectionRecord
 from homelab_autoscaler.slot.machine_addresses import parse_ip
+from homelab_autoscaler.slot.ssh_ports import probed_ssh_ports, ssh_ports
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
@@ -49,6 +50,8 @@ def build_target(slot: Node) -> Target | None:
         return Target(
             address=address,
             ports=tuple(spec.ports),
+            ssh_ports=tuple(sorted(ssh_ports(slot).intersection(spec.ports))),
+            probed_ports=tuple(sorted(probed_ssh_ports(slot).intersection(spec.ports))),
             ignore_clients=tuple(IPv4Network(entry, strict=False) for entry in spec.ignore_clients),
             mac=ConnectionRecord.read(slot).mac or None,
             wake_mac=wake_on_lan_mac(slot),

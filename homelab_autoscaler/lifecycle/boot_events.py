@@ -16,7 +16,7 @@ from homelab_autoscaler.lifecycle.jobs.client import runs_power_driver
 from homelab_autoscaler.lifecycle.jobs.command import state_reporting_step, uses_wake_on_lan
 from homelab_autoscaler.lifecycle.jobs.spec import startup_job_name
 from homelab_autoscaler.lifecycle.observation.snapshot import job_ended_at
-from homelab_autoscaler.lifecycle.rules import silence
+from homelab_autoscaler.lifecycle.rules import responder, silence
 from homelab_autoscaler.lifecycle.rules.requests import RequestInput
 from homelab_autoscaler.phase.usable import drain_taint_time
 from homelab_autoscaler.power.request import PowerAction
@@ -254,7 +254,7 @@ class BootObserver:
         if wake is None or self.has_served_wake or self.boot.state is not State.UP or snapshot.has_begun_shutdown_job:
             return None
         confirmation = timedelta(seconds=self._deps.settings.heartbeat_timeout * _WAKE_CONFIRMATION_FACTOR)
-        if not self._has_come(wake.at + confirmation):
+        if not self._has_come(wake.at + confirmation) or responder.startup_due_at(snapshot):
             return None
         if self._node is not None and not self._deps.heartbeats.is_current(self._node.name):
             self._has_come(snapshot.now + timedelta(seconds=self._deps.heartbeats.poll_seconds))

@@ -84,6 +84,10 @@ class CredentialsError(PowerError):
     code = ExitCode.CREDENTIALS
 
 
+class HostKeyError(CredentialsError):
+    """An SSH server does not have the expected host key. It may be another device."""
+
+
 class ConnectError(PowerError):
     """The device did not respond."""
 
@@ -178,12 +182,14 @@ class DriverContext:
         command_sent: Whether a command may have reached a device.
         is_shutdown: Whether the Job powers the machine off.
         overrides_use: Whether the shutdown ignores logins and inhibitors.
+        is_ssh_probed: See `PowerRequest`.
         changed_nothing: Whether a power-on or power-off succeeded without sending a command.
         was_stopped: Whether the Job was asked to terminate before the driver had finished.
         reported_state: The power state that the last device reported.
         probe_incomplete: Whether a probe had to leave something unchecked.
         transcript: Drivers record here what they send and receive. It removes secrets itself.
         no_answer, mac_address, watts, watt_hours, activity, timetable, script_lacks_timetable: See `PowerResult`.
+        wrong_host_key: See `PowerResult`.
         idle_guard: The activity check of a shutdown, or None.
         meter_verdict: Which meters this Job has verified, and whether it found one unreliable.
         addresses: The IP address at which `connect` has reached each host.
@@ -200,6 +206,7 @@ class DriverContext:
         self._command_delivered = False
         self.is_shutdown = False
         self.overrides_use = False
+        self.is_ssh_probed = False
         self._may_be_shutting_down = False
         self.changed_nothing = False
         self.was_stopped = False
@@ -212,6 +219,7 @@ class DriverContext:
         self.activity: Activity | None = None
         self.timetable: Timetable | None = None
         self.script_lacks_timetable = False
+        self.wrong_host_key = False
         self.idle_guard: CommandGuard | None = None
         self._is_sending = self._sent_before = False
         self.meter_verdict = MeterVerdict()
@@ -222,12 +230,12 @@ class DriverContext:
                 self._redactor.add_secret(path.name, path.read_bytes())
         self.transcript = Transcript(self._redactor, clock.monotonic)
 
-    def connect(self, host: str, port: int, timeout: float) -> socket.socket:
+    def connect(self, host: str, port: int, timeout: float, *, half_open: bool = False) -> socket.socket:
         """Open a TCP connection, always to the address at which the host first answered. Raises OSError.
 
         A router may forget a machine's name as soon as the machine begins to shut down.
         """
-        connection = own_traffic.connect((self.addresses.get(host, host), port), timeout)
+        connection = own_traffic.connect((self.addresses.get(host, host), port), timeout, half_open=half_open)
         with suppress(OSError):  # The host has already reset the connection.
             self.addresses[host] = socket.getnameinfo(connection.getpeername(), socket.NI_NUMERICHOST)[0]
         return connection

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from homelab_autoscaler.power.driver import CommandRejectedError, DeviceState, SettingError
 from homelab_autoscaler.power.meter import plausible_watts
 from homelab_autoscaler.util import own_traffic
+from homelab_autoscaler.util.port_checks import BlockedError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
@@ -320,7 +321,9 @@ def _describe_missing_evidence(meter: MeterHistory, now: float) -> str:
 
 def _answers(address: tuple[str, int], *, refusal_counts: bool) -> bool:
     try:
-        own_traffic.connect(address, _CONNECT_TIMEOUT).close()
+        own_traffic.connect(address, _CONNECT_TIMEOUT, half_open=True).close()
+    except BlockedError:
+        return True  # Its server may be running behind the firewall.
     except ConnectionRefusedError:
         return refusal_counts
     except OSError, UnicodeError:

@@ -184,6 +184,7 @@ class PowerRequest:
         keep_relay_on: For a startup, whether a relay that is already on must not be turned off and on again.
         check: For a shutdown, the check that must allow it first. A query with a check runs nothing else.
         overrides_use: For a shutdown, whether it ignores logins and inhibitors, as in a power cut.
+        is_ssh_probed: For a shutdown, whether the operator's probe shares the limit of the machine's SSH port.
     """
 
     action: PowerAction
@@ -195,6 +196,7 @@ class PowerRequest:
     keep_relay_on: bool = False
     check: CheckRequest | None = None
     overrides_use: bool = False
+    is_ssh_probed: bool = False
 
     def to_json(self) -> str:
         """Serialize the request as one line of JSON. Equal requests produce equal text."""

@@ -101,6 +101,7 @@ class PowerResult(KubeModel):
         activity: The answer of an activity check that ended the Job. `message` then has the reason, or the fix.
         timetable: The machine's own tasks, as the last activity check of the Job reported them.
         script_lacks_timetable: The installed check of a standalone machine is too old to report tasks.
+        wrong_host_key: The activity check failed, because its SSH server has another host key.
     """
 
     message: Annotated[str, BeforeValidator(lambda text: sanitize_message(str(text), MAX_MESSAGE_LENGTH))] = ""
@@ -117,6 +118,7 @@ class PowerResult(KubeModel):
     activity: Activity | None = None
     timetable: Timetable | None = None
     script_lacks_timetable: bool = False
+    wrong_host_key: bool = False
 
     @classmethod
     def parse(cls, text: str) -> PowerResult:

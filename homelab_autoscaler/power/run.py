@@ -109,6 +109,7 @@ def execute_request(request: PowerRequest, context: DriverContext) -> tuple[Exit
     run_steps = _probe if request.action is PowerAction.QUERY else _change_power
     context.is_shutdown = request.action is PowerAction.OFF
     context.overrides_use = request.overrides_use
+    context.is_ssh_probed = request.is_ssh_probed
     own_ports = (port for step in request.steps if (port := step.machine_port))
     evidence = Evidence(
         context, request.verified_meters, {*request.machine_ports, *own_ports}, keep_relay_on=request.keep_relay_on
@@ -309,6 +310,7 @@ def build_result(code: ExitCode, text: str, context: DriverContext) -> PowerResu
         activity=context.activity,
         timetable=context.timetable,
         script_lacks_timetable=context.script_lacks_timetable,
+        wrong_host_key=context.wrong_host_key,
     )
 
 

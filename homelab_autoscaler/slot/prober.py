@@ -9,10 +9,11 @@ import threading
 import time
 from concurrent.futures import Future
 from contextlib import suppress
+from dataclasses import dataclass, field
 from functools import cache
 from http import HTTPStatus
 from http.client import HTTPConnection, HTTPException
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Protocol
 
 import structlog
 
@@ -21,7 +22,9 @@ from homelab_autoscaler.power.replies import LimitedResponse, describe_error
 from homelab_autoscaler.slot.allowed_probes import ALLOW_HINT
 from homelab_autoscaler.slot.machine_addresses import parse_ip
 from homelab_autoscaler.util import own_traffic
+from homelab_autoscaler.util.port_checks import BlockedError, reply_of
 from homelab_autoscaler.util.sockets import resolve, seconds_until
+from homelab_autoscaler.util.ssh_limits import Reply
 
 if TYPE_CHECKING:
     from homelab_autoscaler.slot.allowed_probes import AllowedProbes
@@ -33,6 +36,25 @@ _NOT_ALLOWED: Final = f"the probe is not allowed. To allow it, {ALLOW_HINT}"
 _STARTING: Final = frozenset({HTTPStatus.BAD_GATEWAY, HTTPStatus.SERVICE_UNAVAILABLE})
 """What a service, or the proxy in front of it, returns during every boot."""
 _INTERNAL_ERROR: Final = ProbeStatus(state=ProbeState.NO_RESPONSE, message="the probe failed. See the operator's log")
+_BLOCKED: Final = (
+    "the machine's firewall rejects the connection. Allow the addresses of the cluster's nodes, and check the limits "
+    "of ufw and fail2ban"
+)
+
+
+@dataclass(frozen=True, slots=True)
+class ProbeResult:
+    """The result of one attempt. `replies` has the reaction to each `tcpSocket` probe that got one, by port."""
+
+    status: ProbeStatus
+    replies: dict[int, Reply] = field(default_factory=dict)
+
+
+class Prober(Protocol):
+    """Starts attempts without blocking."""
+
+    def __call__(self, probe: Probe, /, *, only_readiness: bool = False) -> Future[ProbeResult]:
+        """Start an attempt. With `only_readiness`, only the result `Ready` has a meaning."""
 
 
 class _ProbeError(Exception):
@@ -55,23 +77,29 @@ class NetworkProber:
         self._allowed = allowed
         self._lookup_timeout = lookup_timeout
 
-    def __call__(self, probe: Probe) -> Future[ProbeStatus]:
-        """Start an attempt. The future always gets a result."""
-        attempt: Future[ProbeStatus] = Future()
+    def __call__(self, probe: Probe, /, *, only_readiness: bool = False) -> Future[ProbeResult]:
+        """Start an attempt, as a `Prober`. The future always gets a result."""
+        attempt: Future[ProbeResult] = Future()
+
+        def run() -> None:
+            replies: dict[int, Reply] = {}
+            attempt.set_result(ProbeResult(self._run(probe, replies, only_readiness=only_readiness), replies))
+
         try:
-            threading.Thread(target=lambda: attempt.set_result(self._run(probe)), name="probe", daemon=True).start()
+            threading.Thread(target=run, name="probe", daemon=True).start()
         except RuntimeError:
             log.exception("cannot start a probe")
-            attempt.set_result(_INTERNAL_ERROR)
+            attempt.set_result(ProbeResult(_INTERNAL_ERROR))
         return attempt
 
-    def _run(self, probe: Probe) -> ProbeStatus:
+    def _run(self, probe: Probe, replies: dict[int, Reply], *, only_readiness: bool) -> ProbeStatus:
         address, addresses_by_host = "", dict[str, list[str]]()
         try:
             self._check_allowed(probe)
-            address = self._probe(probe, addresses_by_host)
+            if not only_readiness:
+                address = self._probe(probe, addresses_by_host, replies)
             if probe.readiness:
-                self._probe(probe.readiness, addresses_by_host)
+                self._probe(probe.readiness, addresses_by_host, replies)
         except _ProbeError as error:
             state = ProbeState.NOT_READY if address and error.state is ProbeState.NO_RESPONSE else error.state
             return ProbeStatus(state=state, message=str(error), address=address)
@@ -85,14 +113,18 @@ class NetworkProber:
             if handler.target and not self._allowed.allows(handler.target.host):
                 raise _ProbeError(handler.target, _NOT_ALLOWED, ProbeState.NOT_ALLOWED)
 
-    def _probe(self, handler: ProbeHandler, addresses_by_host: dict[str, list[str]]) -> str:
+    def _probe(self, handler: ProbeHandler, addresses_by_host: dict[str, list[str]], replies: dict[int, Reply]) -> str:
         """Return the first address of the host at which the probe succeeds, or raise the first error."""
         target, first_failure = handler.target, ""
         assert target is not None
         if target.host not in addresses_by_host:
             addresses_by_host[target.host] = self._allowed_addresses(target)
         for address in addresses_by_host[target.host]:
-            if not (failure := _find_failure(target, address, handler.timeout_seconds)):
+            if isinstance(target, HttpGet):
+                failure = _find_get_failure(target, address, handler.timeout_seconds)
+            else:
+                failure = _find_port_failure((address, target.port), handler.timeout_seconds, replies)
+            if not failure:
                 return address
             first_failure = first_failure or failure
         raise _ProbeError(target, first_failure)
@@ -112,13 +144,25 @@ class NetworkProber:
         return allowed[:_MAX_ADDRESSES]
 
 
-def _find_failure(target: TcpSocket, address: str, timeout: float) -> str:
+def _find_port_failure(address: tuple[str, int], timeout: float, replies: dict[int, Reply]) -> str:
+    """Return why the port is not open, or "". Add the host's reaction to `replies`."""
+    failure, port = None, address[1]
+    try:
+        own_traffic.connect(address, timeout, half_open=True).close()
+    except OSError as error:
+        failure = error
+    if (reply := reply_of(failure)) is not Reply.NONE and replies.get(port) is not Reply.BLOCKED:
+        replies[port] = reply
+    if isinstance(failure, BlockedError):
+        return _BLOCKED
+    return describe_error(failure) if failure else ""
+
+
+def _find_get_failure(target: HttpGet, address: str, timeout: float) -> str:
     """Return why the probe fails at one address, or "" if it succeeds."""
     deadline = time.monotonic() + timeout
     try:
         with own_traffic.connect((address, target.port), timeout) as connection:
-            if not isinstance(target, HttpGet):
-                return ""
             if target.scheme == "HTTP":
                 return _find_http_failure(connection, target, deadline)
             connection.settimeout(seconds_until(deadline))

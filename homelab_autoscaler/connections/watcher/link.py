@@ -13,6 +13,7 @@ import structlog
 from homelab_autoscaler.connections.watcher import frames
 from homelab_autoscaler.connections.watcher.packet_filter import MAX_FRAME_SIZE, attach_filter, build_filter
 from homelab_autoscaler.connections.watcher.proxy import Action, AddressProxy, CheckPort, SetNeighbour
+from homelab_autoscaler.util import port_checks
 from homelab_autoscaler.util.own_traffic import marked_socket
 
 if TYPE_CHECKING:
@@ -128,16 +129,21 @@ class Link:
         self._end_port_check(port)
         check = self._port_checks[port] = marked_socket()
         check.setblocking(False)
+        port_checks.prepare(check, half_open=True)
         check.connect_ex((str(self.proxy.target.address), port))
         self._selector.register(check, selectors.EVENT_WRITE, partial(self._on_port_check, port, check))
 
-    def _on_port_check(self, port: int, check: socket.socket, _now: float) -> None:
+    def _on_port_check(self, port: int, check: socket.socket, now: float) -> None:
         if self._port_checks.get(port) is not check:
             return
+        is_open = False
         with suppress(OSError):  # The port is closed.
-            check.getpeername()
+            is_open = bool(check.getpeername())
+        if port_checks.was_blocked(check, str(self.proxy.target.address)):
+            self.proxy.port_blocked(port, now)
+        self._end_port_check(port)  # At once, or the server would see the connection.
+        if is_open:
             self._perform(self.proxy.port_opened(port))
-        self._end_port_check(port)
 
     def _end_port_check(self, port: int) -> None:
         if check := self._port_checks.pop(port, None):

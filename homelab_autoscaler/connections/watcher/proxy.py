@@ -12,6 +12,7 @@ from homelab_autoscaler.connections.messages import MachineReport, Problem
 from homelab_autoscaler.connections.watcher.frames import BROADCAST, NO_MAC, Arp, Frame, MagicPacket, Syn
 from homelab_autoscaler.connections.watcher.series import SeriesTable
 from homelab_autoscaler.util.own_traffic import OWN_DSCP, PLACEHOLDER_PREFIX, is_placeholder
+from homelab_autoscaler.util.ssh_limits import Pace, Reply
 
 if TYPE_CHECKING:
     from ipaddress import IPv4Address
@@ -49,7 +50,7 @@ class SetNeighbour:
 
 @dataclass(frozen=True, slots=True)
 class CheckPort:
-    """Try to connect to the machine, and call `port_opened` if that succeeds."""
+    """Try to connect to the machine, and call `port_opened` if that succeeds, or `port_blocked`."""
 
     port: int
 
@@ -93,6 +94,7 @@ class AddressProxy:
         self._announced_mac, self._announcements_left = "", 0
         self._series: SeriesTable | None = None
         self._waiting: dict[tuple[IPv4Address, int, int], tuple[Syn, float]] = {}
+        self._paces: dict[int, Pace] = {}
         self._problem: Problem | None = None
         self._other_mac: str | None = None
 
@@ -142,7 +144,7 @@ class AddressProxy:
         if self.target.is_down or self._must_announce_machine or self._learned_mac is None:
             self._missed_requests += 1
             actions.append(self._request(self._node.mac, self._node.ip))
-        return actions + self._port_checks()
+        return actions + self._port_checks(now)
 
     def receive(self, frame: Frame, now: float) -> list[Action]:
         """React to a frame that the node has received or sent."""
@@ -167,6 +169,10 @@ class AddressProxy:
         ready = [self._waiting.pop(key)[0] for key, (syn, _) in list(self._waiting.items()) if syn.port == port]
         return [self._forwarded(syn, self._announced_mac) for syn in ready]
 
+    def port_blocked(self, port: int, now: float) -> None:
+        """Treat a port like an SSH port until the next power-off, because the machine's firewall has rejected it."""
+        self._paces.setdefault(port, Pace()).record(Reply.BLOCKED, now)
+
     def _may_take(self, now: float) -> bool:
         quiet = QUIET_AFTER_SHUTDOWN if self.target.is_shut_down else QUIET_OTHERWISE
         is_gone = self._missed_requests >= MISSED_REQUESTS and now - self._quiet_since >= quiet
@@ -174,7 +180,7 @@ class AddressProxy:
 
     def _take(self, now: float) -> list[Action]:
         self.state, self._must_announce_machine = State.HOLDING, True
-        self._series = self._series or SeriesTable(now)
+        self._series, self._paces = self._series or SeriesTable(now), {}
         self._active_since = self._problem = self._other_mac = None
         return self._announce(self.placeholder)
 
@@ -205,7 +211,7 @@ class AddressProxy:
         else:
             self._learned_mac = mac  # It has answered the operator's probe.
         is_first_answer, self._must_announce_machine = self._must_announce_machine, False
-        return self._announce(mac) + self._port_checks() if is_first_answer else []
+        return self._announce(mac) + self._port_checks(now) if is_first_answer else []
 
     def _on_other_watcher(self, mac: str, now: float) -> list[Action]:
         """If two watchers have taken the address at the same time, the one with the lower placeholder keeps it."""
@@ -247,11 +253,23 @@ class AddressProxy:
             del self._waiting[next(iter(self._waiting))]
         self._waiting[key] = (syn, now)
 
-    def _port_checks(self) -> list[Action]:
+    def _port_checks(self, now: float) -> list[Action]:
         """Check the ports for which SYNs wait, once the machine answers. A closed port would reset the client."""
         if self._must_announce_machine:
             return []
-        return [CheckPort(port) for port in sorted({syn.port for syn, _ in self._waiting.values()})]
+        ports = sorted({syn.port for syn, _ in self._waiting.values()})
+        return [action for port in ports for action in self._check_port(port, now)]
+
+    def _check_port(self, port: int, now: float) -> list[Action]:
+        """Keep to the limit of an SSH port. If the operator probes that port, nothing is left for another check."""
+        if port in self.target.probed_ports:
+            return [] if self.target.is_down else self.port_opened(port)
+        if port in self.target.ssh_ports or port in self._paces:
+            pace = self._paces.setdefault(port, Pace())
+            if now < pace.due_at:
+                return []
+            pace.record(Reply.ANSWERED, now)
+        return [CheckPort(port)]
 
     def _announce(self, mac: str) -> list[Action]:
         self._announced_mac, self._announcements_left = mac, _ANNOUNCEMENTS

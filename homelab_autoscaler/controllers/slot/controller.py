@@ -86,7 +86,12 @@ def _sync_saved_settings(deps: ControllerDependencies, snapshot: SlotSnapshot) -
 def _record(steps: Steps) -> bool:
     """Store what has happened in the slot's records. A misconfigured or reclaimed slot needs this too."""
     return steps.run(
-        pause_drain, clock.correct_times, timetable.follow_timetable, boot.record_boot, records.store_records
+        pause_drain,
+        clock.correct_times,
+        timetable.follow_timetable,
+        boot.record_boot,
+        records.store_records,
+        wake.record_doubtful_request,
     )
 
 

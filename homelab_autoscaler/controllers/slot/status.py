@@ -21,6 +21,7 @@ from homelab_autoscaler.lifecycle.node.retention import node_kept_condition
 from homelab_autoscaler.lifecycle.probes import power_mismatch_condition
 from homelab_autoscaler.lifecycle.rules import silence
 from homelab_autoscaler.lifecycle.rules.conditions import for_claim, last_job_failure
+from homelab_autoscaler.lifecycle.rules.responder import wrong_host_key_condition
 from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
 from homelab_autoscaler.lifecycle.status.silence import describe_all_clear, silence_condition
 from homelab_autoscaler.lifecycle.step import CONTINUE, StepResult, stop_and_requeue
@@ -133,6 +134,7 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
     changes = [*result.conditions, *filter(None, states)]
     warnings = (
         conditions.wrong_machine_condition(snapshot),
+        wrong_host_key_condition(snapshot),
         dropped_keys_condition(slot),
         missing_features_condition(slot),
         invalid_annotation_condition(snapshot),

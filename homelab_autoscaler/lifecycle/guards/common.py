@@ -103,14 +103,14 @@ def device_cooling_down(inputs: GuardInput) -> Delay | None:
     """Leave a pause between two Jobs that use the same power device. A relay stays off for ten seconds."""
     job = inputs.job
     until = inputs.operator.cooldown_until(job, inputs.snapshot.now) if job else None
-    until = until or _minimum_off_time_end(inputs)
+    until = until or _relay_pause_end(inputs)
     if until is None:
         return None
     message = "pausing briefly after the previous Job on the same power device"
     return Delay("DeviceCooldown", message, until, condition_type=None, is_routine=True)
 
 
-def _minimum_off_time_end(inputs: GuardInput) -> datetime | None:
+def _relay_pause_end(inputs: GuardInput) -> datetime | None:
     """Return until when a relay stays off. After a shorter outage, the machine may not notice it and stay off."""
     power, off_at = inputs.snapshot.slot.spec.power, inputs.snapshot.shutdown_ended_at()
     if inputs.operation is not Operation.START_NODE or power is None or off_at is None:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 from homelab_api.v2alpha1 import ClaimPhase, PowerState
 from homelab_autoscaler.lifecycle.guards.base import GuardInput
 from homelab_autoscaler.lifecycle.guards.table import first_blocker
+from homelab_autoscaler.lifecycle.rules.responder import startup_due_at
 from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.slot.harmless_startup import can_wake_again, has_harmless_startup
 
@@ -18,6 +19,12 @@ if TYPE_CHECKING:
 def is_down(snapshot: SlotSnapshot) -> bool:
     """Return whether the machine needs a startup. After a shutdown Job, the Node's status can be outdated."""
     return not snapshot.is_running or (snapshot.power is PowerState.OFF and snapshot.take_back.awaits_next_boot)
+
+
+def may_be_down(snapshot: SlotSnapshot) -> bool:
+    """Like `is_down`, but also if a startup is due because another device may be answering the probe."""
+    due_at = startup_due_at(snapshot)
+    return is_down(snapshot) or (due_at is not None and snapshot.now >= due_at)
 
 
 def may_repeat_startup(snapshot: SlotSnapshot, settings: Settings, operator: OperatorState) -> bool:

@@ -7,6 +7,7 @@ from homelab_autoscaler.lifecycle.guards.base import Delay, GuardInput
 from homelab_autoscaler.lifecycle.rules import conditions
 from homelab_autoscaler.lifecycle.rules.earlier_startup import earlier_startup_end
 from homelab_autoscaler.lifecycle.rules.hosts import find_host_problem
+from homelab_autoscaler.lifecycle.rules.off_time import find_off_time_wait
 from homelab_autoscaler.lifecycle.rules.pause import cordon_pause_end, found_machine_running
 from homelab_autoscaler.lifecycle.rules.throttle import has_boot_limit
 from homelab_autoscaler.slot.depends_on import HOST_UNAVAILABLE
@@ -83,6 +84,12 @@ def host_not_ready(inputs: GuardInput) -> Delay | None:
     if problem := find_host_problem(snapshot, inputs.request_input):
         return Delay(HOST_UNAVAILABLE, problem, until)
     return Delay("WaitingForHost", f"waiting for its host {snapshot.awaited_host} to become ready", until)
+
+
+def just_powered_off(inputs: GuardInput) -> Delay | None:
+    """Leave a machine off for its `spec.minOffTime`."""
+    wait = find_off_time_wait(inputs.snapshot)
+    return Delay.from_condition(wait.condition, wait.until or inputs.retry_at) if wait else None
 
 
 def startup_throttled(inputs: GuardInput) -> Delay | None:

@@ -22,7 +22,7 @@ import structlog
 from homelab_api import names
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Delay, Effect, GuardInput
-from homelab_autoscaler.lifecycle.guards.repeat import is_down, may_repeat_startup
+from homelab_autoscaler.lifecycle.guards.repeat import may_be_down, may_repeat_startup
 from homelab_autoscaler.lifecycle.guards.table import first_blocker
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError, template_annotations
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
@@ -122,7 +122,7 @@ def _unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | None:
 def unsuspend_wake_job(deps: Dependencies, cached: SlotSnapshot, job: Job) -> bool:
     """Let a wake Job repeat the startup if an uncached read still calls for that. Return whether it does."""
     uncached = deps.uncached_snapshots.read(*cached.key)
-    if uncached is None or not is_down(uncached):
+    if uncached is None or not may_be_down(uncached):
         return False
     if not may_repeat_startup(uncached, deps.settings, deps.operator.with_uncached_reads()):
         return False

@@ -4,6 +4,7 @@
 |---|---|
 | A freeze | with the freeze |
 | A power cut, unreadable requests or a wait for a host, unless the power-on command was sent | with its cause |
+| The machine's minimum off time, unless the power-on command was sent | with that time |
 | A user or another controller has cordoned the Ready Node | with the cordon, or after `MAX_CORDON_WAIT` |
 | The claim found its machine running, and the Node cannot accept pods | when the Node can accept pods |
 
@@ -23,6 +24,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, PowerState
 from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT, boot_window, is_past_deadline
+from homelab_autoscaler.lifecycle.rules.off_time import find_off_time_wait
 from homelab_autoscaler.phase import has_foreign_cordon, has_lasting_cordon
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.future_times import is_far_ahead
@@ -86,12 +88,8 @@ def updated_claim_pause(snapshot: SlotSnapshot, claim: NodeClaim, settings: Sett
     wait = _current_wait(snapshot, claim, window)
     # The end of each cause that applies now. None is an unknown end.
     ends = [snapshot.freeze.until] if snapshot.freeze is not None else []
-    if (
-        claim.is_starting_up
-        and claim.status.power_requested_at is None
-        and (snapshot.power_cut or snapshot.awaited_host)
-    ):
-        ends.append(None)
+    if claim.is_starting_up and claim.status.power_requested_at is None:
+        ends += _ends_of_startup_waits(snapshot)
     if wait is not None and found_machine_running(snapshot):
         ends.append(wait.reboot_until)
     elif wait is not None and (cordon_end := cordon_pause_end(snapshot)) is not None:
@@ -117,6 +115,13 @@ def updated_claim_pause(snapshot: SlotSnapshot, claim: NodeClaim, settings: Sett
         pause = replace(pause, remaining_startup_time=window)
     pause = replace(pause, node_wait=wait)
     return pause if pause != recorded else None
+
+
+def _ends_of_startup_waits(snapshot: SlotSnapshot) -> list[datetime | None]:
+    if snapshot.power_cut or snapshot.awaited_host:
+        return [None]
+    off_time = find_off_time_wait(snapshot)
+    return [off_time.until] if off_time else []
 
 
 def _new_pause(

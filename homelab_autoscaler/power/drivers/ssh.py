@@ -7,7 +7,7 @@ section 8 (host key verification) and RFC 4254 section 6.10 (exit status).
 import asyncio
 import os
 import re
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from functools import partial
 from textwrap import shorten
 from typing import TYPE_CHECKING, Any, ClassVar, Final, override
@@ -23,19 +23,26 @@ from homelab_autoscaler.power.driver import (
     DeviceState,
     Driver,
     DriverContext,
+    HostKeyError,
     InhibitedError,
     NoConnectionError,
     SettingError,
 )
 from homelab_autoscaler.power.replies import describe_error, is_no_response
 from homelab_autoscaler.power.ssh_commands import CommandOutput, SystemctlCall
+from homelab_autoscaler.util.port_checks import BlockedError, reply_of
+from homelab_autoscaler.util.ssh_limits import WINDOW, Pace, Reply
 
 if TYPE_CHECKING:
+    import socket
+
     from homelab_autoscaler.power.transcript import Transcript
 
 _CONNECT_TIMEOUT: Final = 5.0
 _COMMAND_TIMEOUT: Final = 60.0
 """Seconds to wait for an exit status from the machine itself, which may power off without closing the connection."""
+_RESERVE: Final = 25.0
+"""Seconds that a wait for the port's limit leaves for the rest of the step."""
 _HOST_KEY_TIMEOUT: Final = 15.0
 _INTERRUPTED_CODES: Final = frozenset({None, 129, 137, 143, 255})
 """The ends of a command that its own shutdown can cause: no exit code, SIGHUP, SIGKILL, SIGTERM or a lost session."""
@@ -69,6 +76,7 @@ class SshDriver(Driver):
         self._loop = asyncio.Runner()
         self._connection: asyncssh.SSHClientConnection | None = None
         self._command_sent = False
+        self._pace = Pace()
 
     @override
     def read(self) -> DeviceState:
@@ -83,15 +91,24 @@ class SshDriver(Driver):
             return DeviceState.NOT_REPORTED
         try:
             if self._command_sent:
-                self._probe_port()
-            else:
-                self._log_in()
+                return self._read_port()
+            self._log_in()
         except _NoResponseError:
             return DeviceState.NO_RESPONSE
+        return DeviceState.ON
+
+    def _read_port(self) -> DeviceState:
+        """Check the port as soon as its limit allows that. The server does not see the connection."""
+        context = self.context
+        if (pause := min(self._pace.due_at, context.deadline - _RESERVE) - context.clock.monotonic()) > 0:
+            context.clock.wait(pause)
+        try:
+            self._open_socket(half_open=True).close()
         except ConnectError as error:
-            if self._command_sent and isinstance(error.__cause__, ConnectionRefusedError):
+            if not isinstance(error.__cause__, ConnectionRefusedError):
+                raise
+            if not isinstance(error.__cause__, BlockedError):
                 return DeviceState.POWERING_OFF  # The SSH server has stopped, but the kernel still runs.
-            raise
         return DeviceState.ON
 
     @override
@@ -190,30 +207,47 @@ class SshDriver(Driver):
 
     def _log_in(self) -> asyncssh.SSHClientConnection:
         if self._connection is None or self._connection.is_closed():
-            self._probe_port()  # Tells a host that does not respond from a failed login.
-            self._connection = self._loop.run(self._connect())
+            with ExitStack() as on_failure:
+                connection = self._open_login_socket()
+                on_failure.callback(connection.close)
+                self._connection = self._loop.run(self._connect(connection))
+                on_failure.pop_all()
         return self._connection
 
-    async def _connect(self) -> asyncssh.SSHClientConnection:
+    def _open_login_socket(self) -> socket.socket:
+        """Connect to the server. If other clients at our address have used up its limit, wait until that has ended."""
+        try:
+            return self._open_socket(half_open=False)
+        except ConnectError as error:
+            time_left = self.context.deadline - self.context.clock.monotonic()
+            if not isinstance(error.__cause__, BlockedError) or time_left < WINDOW + _RESERVE:
+                raise
+        self.context.clock.wait(WINDOW)
+        return self._open_socket(half_open=False)
+
+    async def _connect(self, connection: socket.socket) -> asyncssh.SSHClientConnection:
         self.context.transcript.sent("SSH login with a key of the type", self._key.get_algorithm())
         try:
             return await connect(
-                (self.context.addresses.get(self._settings.host, self._settings.host), self._settings.port),
+                (self._settings.host, self._settings.port),
                 self._settings.user,
                 self._key,
                 self._host_key,
+                sock=connection,
                 client_factory=partial(_LoginRecorder, self.context.transcript),
                 connect_timeout=self.context.request_timeout(),
             )
         except asyncssh.KeyExchangeFailed as error:
-            raise CredentialsError(
+            error_class = HostKeyError if "host key" in error.reason else CredentialsError
+            raise error_class(
                 f"{self._address} offers only outdated algorithms, or no host key of the type in hostKey. Update its "
                 f"SSH server, or compare hostKey with `homelab-autoscaler power hostkey {self._settings.host}`"
             ) from error
         except asyncssh.HostKeyNotVerifiable as error:
-            raise CredentialsError(
-                f"the host key of {self._address} does not match hostKey. If the machine was reinstalled, get the new "
-                f"key with `homelab-autoscaler power hostkey {self._settings.host}`"
+            raise HostKeyError(
+                f"the host key of {self._address} does not match hostKey. Check that no other device has this address. "
+                "If the machine was reinstalled, get the new key with `homelab-autoscaler power hostkey "
+                f"{self._settings.host}`"
             ) from error
         except asyncssh.PermissionDenied as error:
             raise CredentialsError(
@@ -224,22 +258,39 @@ class SshDriver(Driver):
             detail = describe_error(error)
             raise ConnectError(f"the SSH login to {self._address} failed ({detail}). Check its sshd log") from None
 
-    def _probe_port(self) -> None:
-        """Raise `ConnectError` unless the port accepts a TCP connection."""
+    def _open_socket(self, *, half_open: bool) -> socket.socket:
+        """Connect to the port, or raise `ConnectError`. Unless a login follows, delay the switcher's next read."""
+        settings = self._settings
         try:
-            self.context.connect(self._settings.host, self._settings.port, _CONNECT_TIMEOUT).close()
+            connection = self.context.connect(settings.host, settings.port, _CONNECT_TIMEOUT, half_open=half_open)
         except OSError as error:
             self.context.transcript.note("no TCP connection:", describe_error(error))
+            self._delay_next_read(reply_of(error))
+            if isinstance(error, BlockedError):
+                raise ConnectError(
+                    f"the firewall of {self._address} rejects the connection. Allow the addresses of the cluster's "
+                    "nodes, and check the limits of ufw and fail2ban"
+                ) from error
             error_class = _NoResponseError if is_no_response(error) else NoConnectionError
             raise error_class(
                 f"cannot connect to {self._address} ({describe_error(error)}). Check host, port and the Helm value "
                 "networkPolicy.jobEgress"
             ) from error
+        if half_open:
+            self._delay_next_read(Reply.ANSWERED)
+        return connection
+
+    def _delay_next_read(self, reply: Reply) -> None:
+        self._pace.record(reply, self.context.clock.monotonic())
+        self.context.quiet_until = self._pace.due_at
 
     def _run(self, command: str) -> CommandOutput:
         connection = self._log_in()
         self.context.before_send()
         self._command_sent = True
+        # Two probes and the logins of two checks and of this Job use up the limit.
+        is_used_up = self.context.is_ssh_probed
+        self._pace.record(Reply.BLOCKED if is_used_up else Reply.ANSWERED, self.context.clock.monotonic())
         return self._loop.run(self._execute(connection, command))
 
     def _run_past_inhibitors(self, call: SystemctlCall) -> CommandOutput:

@@ -34,8 +34,8 @@ _MISSED_PROBES: Final = 2
 """A machine has gone when it misses this many rounds of probes in a row."""
 _STALE_ARP_SECONDS: Final = 55.0
 """Linux trusts an ARP entry for up to 45 seconds, and needs 8 more to notice that its host has gone. See arp(7)."""
-_PROBED_PORTS: Final = (22, 10250)
-"""A node's firewall usually allows SSH or the kubelet."""
+_PROBED_PORT: Final = 10250
+"""A node's firewall usually allows the kubelet. An SSH port may have a limit, which these probes would use up."""
 _DEADLINE_MARGIN: Final = 5.0
 """One more round of probes and its packet take this long."""
 _LIMITED_BROADCAST: Final = "255.255.255.255"
@@ -162,7 +162,7 @@ class WakeOnLanDriver(Driver):
         subnets = (subnet for link in interfaces if link.up for subnet in _addresses_in_subnet(link, address))
         if not any(isinstance(subnet, IPv4Interface) for subnet in subnets):
             return is_shutting_down  # The operator ends the Job when the Node is back.
-        answers = any(answers_tcp(address, port) for port in _PROBED_PORTS)
+        answers = answers_tcp(address, _PROBED_PORT)
         if is_shutting_down:
             self._has_returned = answers and self._missed_probes >= _MISSED_PROBES
             self._missed_probes = 0 if answers else self._missed_probes + 1

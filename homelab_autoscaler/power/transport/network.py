@@ -198,7 +198,7 @@ _ARP_REPLY_WAIT_SECONDS: Final = 0.5
 def answers_tcp(address: str, port: int) -> bool:
     """Return whether a host accepts or resets a TCP connection. A host with a firewall may do neither."""
     try:
-        own_traffic.connect((address, port), _ARP_REPLY_WAIT_SECONDS).close()
+        own_traffic.connect((address, port), _ARP_REPLY_WAIT_SECONDS, half_open=True).close()
     except OSError as error:
         return isinstance(error, ConnectionRefusedError)
     return True

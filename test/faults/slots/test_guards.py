@@ -306,6 +306,15 @@ def check_startup_throttled(cluster, operation):
     assert len(unsuspended_jobs(cluster, operation)) == 1, "only the Job of the first machine"
 
 
+def check_just_powered_off(cluster, operation):
+    """A machine gets no startup just after its power-off."""
+    prepare_operation(cluster, "shutdown", slot={"minOffTime": "2m"})()
+    cluster.until("off", lambda: not cluster.claims())
+    cluster.create_claim()
+    cluster.run(20)
+    assert cluster.commands() == ["on", "off"], f"no second {operation}"
+
+
 def check_still_requested(cluster, operation):
     trigger = prepare_operation(cluster, operation)
     cluster.apply_schedule(schedule={"windows": [{"from": "00:00", "to": "24:00"}]})
@@ -789,6 +798,7 @@ SCENARIOS = {
     "attempts_exhausted": {check_attempts_exhausted: SHUTDOWN},
     "retry_backoff": {check_retry_backoff: SHUTDOWN},
     "locked": {check_locked: BOTH},
+    "just_powered_off": {check_just_powered_off: STARTUP},
     "startup_throttled": {check_startup_throttled: STARTUP},
     "device_cooling_down": {check_device_cooling_down: BOTH},
     "unchecked": {check_activity_unchecked: SHUTDOWN},

@@ -355,7 +355,7 @@ def test_operator_restart_does_not_stop_the_startup_of_a_guest(cluster):
     cluster.set_power_script("on", "m", seconds=30)
     claim = cluster.create_claim()
     wait(cluster, cluster.commands)
-    cluster.assembly = replace(cluster.assembly, prober=lambda _: Future())
+    cluster.assembly = replace(cluster.assembly, prober=lambda *_, **__: Future())
     cluster.restart()
     cluster.run(35)
     assert [job.succeeded for job in cluster.jobs() if job.name == cluster.refetch(claim).status.job_name] == [True]

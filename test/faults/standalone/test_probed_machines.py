@@ -73,7 +73,7 @@ def test_stored_result_is_not_trusted_after_restart(cluster):
     claim = cluster.claim_and_wait_until_ready()
     cluster.kill_operator()
     cluster.delete_claim(claim)
-    cluster.assembly = replace(cluster.assembly, prober=lambda _: Future())
+    cluster.assembly = replace(cluster.assembly, prober=lambda *_, **__: Future())
     cluster.start()
     cluster.run(60)
     assert (cluster.commands(), cluster.phase(claim)) == (["on"], "ready")

@@ -155,7 +155,7 @@ def test_probe_and_jobs_of_the_operator_are_not_reported_and_get_no_answer(site)
     start_job(site, "plug", 30, kind="tasmota", address=f"http://{site.address}")
     with site.node.entered():
         attempt = NetworkProber(AllowedProbes.parse([site.address]))(Probe.model_validate({"tcpSocket": target}))
-    assert attempt.result().state is ProbeState.NO_RESPONSE
+    assert attempt.result().status.state is ProbeState.NO_RESPONSE
     for port in (22, 80):
         tap.until(Syn, destination=site.placeholder, port=port)
     site.send_syn(site.client.address, 445)

@@ -57,7 +57,7 @@ def http(port, host="127.0.0.1", **fields):
 
 
 def run(probe, allowed=("127.0.0.0/8", "::1"), **options):
-    status = NetworkProber(parse_allowed_probes(allowed), **options)(Probe.model_validate(probe)).result(30)
+    status = NetworkProber(parse_allowed_probes(allowed), **options)(Probe.model_validate(probe)).result(30).status
     return status.state, status.address, status.message.partition(": ")[2]
 
 
@@ -138,8 +138,12 @@ def test_attempt_ends_although_the_response_never_does(listen, scheme, start, re
 def test_only_allowed_addresses_are_contacted(dns, host, allowed, state):
     dns.update({"nas.lan": lambda: ["127.0.0.1", "127.0.0.2"], "filtered.lan": lambda: ["0"]})
     with socket.create_server(("127.0.0.1", 0)) as listener:
-        assert run(tcp(listener.getsockname()[1], host), allowed)[0] == state
-        assert bool(select.select([listener], [], [], 0)[0]) == (state == "Ready")
+        port = listener.getsockname()[1]
+        assert run(tcp(port, host), allowed)[0] == state
+        assert not select.select([listener], [], [], 0)[0], "the server has seen a check of its port"
+        if state != "Ready":
+            assert run(http(port, host), allowed)[0] == state
+            assert not select.select([listener], [], [], 0)[0]
 
 
 @pytest.mark.parametrize("host", ["127.0.0.2", "nas.lan"])
@@ -178,9 +182,9 @@ def test_hanging_dns_and_dropped_packets_delay_no_other_machine(listen, dns):
     prober = NetworkProber(parse_allowed_probes(["127.0.0.1"]), lookup_timeout=3)
     probes = [tcp(port) | {"timeoutSeconds": 3}, tcp(22, "hangs.lan")] * 50 + [tcp(listen(), "nas.lan")]
     *stuck, healthy = (prober(Probe.model_validate(probe)) for probe in probes)
-    assert healthy.result(30).state == "Ready"
+    assert healthy.result(30).status.state == "Ready"
     assert not any(attempt.done() for attempt in stuck)
-    assert {(attempt.result(30).state, attempt.result().message) for attempt in stuck} == {
+    assert {(attempt.result(30).status.state, attempt.result().status.message) for attempt in stuck} == {
         ("NoResponse", f"127.0.0.1:{port}: timed out"),
         ("NoResponse", "hangs.lan:22: the name cannot be resolved"),
     }

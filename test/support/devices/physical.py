@@ -126,7 +126,7 @@ class World:
         )
         return code, result.describe(code), verdict
 
-    def _connect(self, *_):
+    def _connect(self, *_, **__):
         state = self.network_state()
         if state is not DeviceState.ON:
             raise TimeoutError if state is DeviceState.NO_RESPONSE else ConnectionRefusedError

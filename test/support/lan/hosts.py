@@ -133,9 +133,9 @@ class Host:
         self.run(f"nft {shlex.quote(chain)}")
 
 
-def assert_connects(client):
+def assert_connects(client, timeout=60):
     """Wait for the result of `Host.connect`."""
-    assert select.select([], [client], [], 60)[1], "the client is still waiting"
+    assert select.select([], [client], [], timeout)[1], "the client is still waiting"
     assert client.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) == 0
 
 

@@ -50,12 +50,13 @@ class Home:
     def set_idle_timeout(self, duration):
         self.api.patch(f"{_API}/groups/{_GROUP}", {"spec": {"wakeOnDemand": {"idleTimeout": duration}}})
 
+    def add_secret(self, name, data):
+        self.api.create(f"/api/v1/namespaces/{NAMESPACE}/secrets", {"metadata": {"name": name}, "stringData": data})
+
     def add_slot(self, name, address, **spec):
         """The probed port is listed too, so the operator's own connections could wake the machine."""
-        spec |= {
-            "probe": {"tcpSocket": {"host": address, "port": NGINX.port}},
-            "wakeOnConnection": {"ports": [NGINX.port, SMB]},
-        }
+        spec.setdefault("probe", {"tcpSocket": {"host": address, "port": NGINX.port}})
+        spec.setdefault("wakeOnConnection", {"ports": [NGINX.port, SMB]})
         spec.setdefault("startupPodSpec", {"image": "local/power", "command": ["true"]})
         self._create("Node", {"name": name, "labels": {names.LABEL_GROUP: _GROUP}}, spec)
 
@@ -68,8 +69,8 @@ class Home:
             name,
             machine.address,
             activityCheck={"http": {"address": f"http://{machine.address}", **check}},
-            startupPodSpec=_pod(machine, machine.address_script if startup_powers_on else "true"),
-            shutdownPodSpec=_pod(machine, "ip address flush dev lan"),
+            startupPodSpec=script_pod(machine, machine.address_script if startup_powers_on else "true"),
+            shutdownPodSpec=script_pod(machine, "ip address flush dev lan"),
         )
         return machine
 
@@ -84,7 +85,7 @@ class Home:
         return eventually(check, what, timeout, poll_interval=0.25)
 
 
-def _pod(machine, script):
+def script_pod(machine, script):
     return {"image": "local/power", "command": machine.command(f"PATH=/usr/sbin:/usr/bin:/sbin:/bin; {script}")}
 
 

@@ -21,7 +21,7 @@ from aiohttp.test_utils import make_mocked_request
 from homelab_api import names
 from homelab_autoscaler.power import activity
 from homelab_autoscaler.power.activity import open_ssh
-from homelab_autoscaler.power.driver import DriverContext, NoConnectionError, SettingError, StoppedError
+from homelab_autoscaler.power.driver import DriverContext, HostKeyError, NoConnectionError, SettingError, StoppedError
 from homelab_autoscaler.power.drivers import redfish
 from homelab_autoscaler.power.request import PowerRequest
 from homelab_autoscaler.power.result import ExitCode
@@ -29,7 +29,7 @@ from homelab_autoscaler.power.run import build_result, execute_request
 from homelab_autoscaler.power.ssh_commands import CommandOutput
 from homelab_autoscaler.power.transport.http_client import DeviceClient
 from kube_sandbox.kubelet.runtime import ContainerExit
-from virtual.activity import CHECK_SECONDS, NO_ANSWER
+from virtual.activity import CHECK_SECONDS, NO_ANSWER, WRONG_HOST_KEY
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -118,6 +118,8 @@ def _run_check(context: Any, command: str, stdin: str) -> CommandOutput:
     context.clock.wait(CHECK_SECONDS)
     if (output := context.clock.request("check", (command, stdin))) is None:
         raise NoConnectionError("cannot connect")
+    if output == WRONG_HOST_KEY:
+        raise HostKeyError(WRONG_HOST_KEY)
     if output == NO_ANSWER:
         context.clock.wait(context.deadline - context.clock.monotonic())
         raise SettingError(NO_ANSWER)

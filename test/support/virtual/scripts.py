@@ -10,7 +10,7 @@ from homelab_autoscaler.power.request import CHECK_CONTAINER, ENV_REQUEST, Power
 from homelab_autoscaler.power.timetable import Timetable
 from homelab_autoscaler.slot.job_identity import ENV_SLOT
 from kube_sandbox.kubelet.runtime import ContainerExit, NotReadyYetError, StartError
-from virtual.activity import NO_ANSWER, Counters, MachineUse, open_files_answer, timetable_lines
+from virtual.activity import NO_ANSWER, WRONG_HOST_KEY, Counters, MachineUse, open_files_answer, timetable_lines
 from virtual.drivers import SIGKILL_EXIT_CODE, DriverRun, power_request_of
 
 if TYPE_CHECKING:
@@ -58,6 +58,7 @@ class ScriptRuntime:
             Otherwise, that wait would satisfy tests which expect a machine to stay on for another reason.
         open_files: Returns the addresses of the clients that only hold a file open on a machine.
         timetables: What the check of a standalone machine reports. None is a script that is too old for that.
+        wrong_host_keys: The machines at whose address an SSH server has another host key.
         latest: The container that was started last.
     """
 
@@ -71,6 +72,7 @@ class ScriptRuntime:
         self.counters: dict[str, Counters] = {}
         self.open_files: dict[str, Callable[[], Iterable[str]]] = {}
         self.timetables: dict[str, Timetable | None] = defaultdict(Timetable)
+        self.wrong_host_keys: set[str] = set()
         self.latest: Any = None
         self.tasks: list[asyncio.Task[None]] = []
 
@@ -114,6 +116,8 @@ class ScriptRuntime:
         return run
 
     def _check(self, machine: str, command: str, stdin: str) -> str | None:
+        if machine in self.wrong_host_keys:
+            return WRONG_HOST_KEY
         answer = self.use[machine].answer(command) if self._fleet[machine].power == "up" else None
         if answer in {None, NO_ANSWER}:
             return answer

@@ -183,6 +183,40 @@ def test_syn_is_kept_for_as_long_as_a_client_may_wait(held, boot, is_sent_on):
     assert held.proxy.port_opened(445) == []
 
 
+def boot_with_waiting_client(**target):
+    segment = Segment(**target)
+    segment.wait(10)
+    segment.connect()
+    segment.answering = MAC
+    segment.send(claim(MAC))
+    return segment
+
+
+def test_ssh_port_is_checked_three_times_in_thirty_seconds():
+    segment = boot_with_waiting_client(ssh_ports=(445,))
+    segment.wait(30)
+    assert segment.actions.count(CheckPort(445)) == 3
+
+
+def test_port_is_left_alone_after_a_firewall_has_rejected_it():
+    segment = boot_with_waiting_client()
+    segment.proxy.port_blocked(445, segment.now)
+    segment.actions.clear()
+    segment.wait(30)
+    assert CheckPort(445) not in segment.actions
+    segment.wait(15)
+    assert segment.actions.count(CheckPort(445)) == 1
+
+
+def test_client_of_a_probed_ssh_port_is_connected_when_the_probe_succeeds():
+    segment = boot_with_waiting_client(ssh_ports=(445,), probed_ports=(445,))
+    segment.wait(30)
+    assert not [action for action in segment.actions if isinstance(action, CheckPort | Syn)]
+    segment.update(is_down=False)
+    segment.wait(1)
+    assert [action.destination for action in segment.actions if isinstance(action, Syn)] == [MAC]
+
+
 def test_flood_leaves_only_the_latest_series_and_syns(held):
     for number in range(1000):
         held.connect(IPv4Address("10.0.0.0") + number)
