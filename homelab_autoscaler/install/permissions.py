@@ -282,11 +282,14 @@ CONNECTION_PERMISSIONS: Final = (
 )
 """What the operator needs to work with the watcher. The Kustomize component `wake-on-connection` grants it."""
 
-FOLLOWING_APPS_PERMISSIONS: Final = tuple(
-    Permission(PermissionScope.CLUSTER, "apps", resource, ("list", "patch", "watch"), "informer; stop and restore apps")
-    for resource in ("deployments", "statefulsets")
+FOLLOWING_APPS_PERMISSIONS: Final = (
+    *(
+        Permission(PermissionScope.CLUSTER, "apps", resource, ("list", "patch", "watch"), "informer; stop; restore")
+        for resource in ("deployments", "statefulsets")
+    ),
+    Permission(PermissionScope.CLUSTER, "", "events", ("patch",), "count the repeated events of an app"),
 )
-"""The Kustomize component `following-apps` grants them. The policy in `policies/apps.py` limits the patch."""
+"""The Kustomize component `following-apps` grants them. The policy in `policies/apps.py` limits a workload's patch."""
 
 WEB_UI_SERVICE: Final = "homelab-autoscaler-web-ui"
 """The name of the web UI's Service and of the Secret with its certificate, session key and pending sign-ins."""

@@ -17,6 +17,12 @@ rules:
   - list
   - patch
   - watch
+- apiGroups:
+  - ''
+  resources:
+  - events
+  verbs:
+  - patch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -21,6 +21,12 @@ rules:
       - list
       - patch
       - watch
+  - apiGroups:
+      - ''
+    resources:
+      - events
+    verbs:
+      - patch
 {{- end }}
 {{- end }}
 {{- if .Values.followingApps.enabled }}
