@@ -41,6 +41,7 @@ class _Poll:
 
     Attributes:
         started_at: The monotonic time of the last attempt.
+        last_state: Its result, even if that is not confirmed yet.
         is_only_readiness: That attempt left out the first probe, because its SSH port had to wait.
         blocked_ports: The ports at which a firewall has rejected an attempt. They are treated like SSH ports.
         pace: When the SSH port may be contacted again while a change is expected.
@@ -53,6 +54,7 @@ class _Poll:
     started_at: float = float("-inf")
     failures: int = 0
     status: ProbeStatus | None = None
+    last_state: ProbeState | None = None
     is_only_readiness: bool = False
     blocked_ports: set[int] = field(default_factory=set)
     pace: Pace = field(default_factory=Pace)
@@ -105,8 +107,8 @@ class ProbeReconciler:
             now = self._deps.clock.monotonic()
             poll.pace.record(reply, now)
             poll.ssh_answered_at = None if reply is Reply.NONE else now
-        if not poll.is_only_readiness or result.status.state is ProbeState.READY:
-            self._take_result(slot, poll, result.status)
+        poll.last_state = result.status.state
+        self._take_result(slot, poll, result.status)
 
     def _take_result(self, slot: Node, poll: _Poll, result: ProbeStatus) -> None:
         old, now = poll.status or slot.status.probe, self._deps.clock.now().replace(microsecond=0)
@@ -144,18 +146,18 @@ class ProbeReconciler:
         """Return when the limits of an SSH port allow the next attempt. Only a boot may use more than its share."""
         if poll.ssh_answered_at is not None:
             steady_at = poll.ssh_answered_at + STEADY_PAUSE
-            return poll.pace.due_at if self._is_starting(slot) else max(poll.pace.due_at, steady_at)
+            is_booting = poll.last_state is not ProbeState.READY and self._is_starting(slot)
+            return poll.pace.due_at if is_booting else max(poll.pace.due_at, steady_at)
         is_down = poll.status is not None and not poll.status.state.is_up
         factor = _INTERVAL_FACTOR_SSH if is_down and poll.limited_ports(slot) else 0
         return poll.started_at + factor * self._deps.settings.machine_poll
 
     def _awaits_other_port(self, slot: Node, poll: _Poll) -> bool:
-        """Return whether a boot waits only for a readiness probe whose port has no limit."""
-        readiness, status = poll.probe.readiness, poll.status
-        if readiness is None or readiness.target is None or readiness.target.port in poll.limited_ports(slot):
+        """Return whether only a readiness probe without a limit fails, during a boot or before that is confirmed."""
+        readiness = poll.probe.readiness
+        if readiness is None or (readiness.tcp_socket and readiness.tcp_socket.port in poll.limited_ports(slot)):
             return False
-        is_waiting = status is not None and status.state is ProbeState.NOT_READY and not poll.failures
-        return is_waiting and self._is_starting(slot)
+        return poll.last_state is ProbeState.NOT_READY and (poll.failures > 0 or self._is_starting(slot))
 
     def _interval(self, slot: Node, poll: _Poll) -> float:
         shortest = self._deps.settings.machine_poll

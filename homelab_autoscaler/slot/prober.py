@@ -54,7 +54,7 @@ class Prober(Protocol):
     """Starts attempts without blocking."""
 
     def __call__(self, probe: Probe, /, *, only_readiness: bool = False) -> Future[ProbeResult]:
-        """Start an attempt. With `only_readiness`, only the result `Ready` has a meaning."""
+        """Start an attempt. With `only_readiness`, the first probe is left out and counts as successful."""
 
 
 class _ProbeError(Exception):
@@ -101,7 +101,8 @@ class NetworkProber:
             if probe.readiness:
                 self._probe(probe.readiness, addresses_by_host, replies)
         except _ProbeError as error:
-            state = ProbeState.NOT_READY if address and error.state is ProbeState.NO_RESPONSE else error.state
+            is_up = (address or only_readiness) and error.state is ProbeState.NO_RESPONSE
+            state = ProbeState.NOT_READY if is_up else error.state
             return ProbeStatus(state=state, message=str(error), address=address)
         except Exception:  # Without a result, the last one would be trusted forever.
             log.exception("cannot probe a machine")

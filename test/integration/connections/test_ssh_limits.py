@@ -132,7 +132,7 @@ def add_guarded_machine(home, name, *, ssh_port, probed_port):
         machine.address,
         probe={"tcpSocket": {"host": machine.address, "port": probed_port}},
         wakeOnConnection={"ports": [ssh_port]},
-        activityCheck={"ssh": server.settings(f"{name}-check", "echo idle")},
+        activityCheck={"ssh": server.settings(f"{name}-check", "echo idle") | {"allowSharedUser": True}},
         startupPodSpec=script_pod(machine, f"{machine.address_script}; sleep 7; {server.start_script}"),
         power={"shutdown": {"ssh": server.settings(f"{name}-shutdown", POWER_OFF)}},
     )
@@ -147,16 +147,16 @@ def test_power_cycles_stay_within_both_limits():
         }
         for name, server in servers.items():
             home.until_taken(name, 400)
+            assert (name, server.rejections()) == (name, 0)
             home.until(lambda name=name: not home.slot(name).status.claim, f"{name} has no claim")
             server.machine.drop(f"ether saddr != {home.node.mac} tcp flags & (syn|ack) == syn")
-        home.set_idle_timeout("10m")
+        home.set_idle_timeout("40s")  # A shutdown within 30 seconds of a boot has to wait for the limit.
         boots = {name: Boot.read(home.slot(name)).id for name in servers}
         laptop = home.lan.add_host()
         # Only the watcher can connect these clients, because the machines drop their own attempts.
         clients = [laptop.connect(server.machine.address, server.port) for server in servers.values()]
         for client in clients:
             assert_connects(client, timeout=120)
-        home.set_idle_timeout("1s")
         for name, server in servers.items():
 
             def is_off_again(name=name):

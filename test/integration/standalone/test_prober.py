@@ -79,6 +79,13 @@ def test_only_the_http_status_decides_readiness(listen, response, cause):
     assert run(probe) == ("NotReady" if cause else "Ready", "127.0.0.2", cause)
 
 
+@pytest.mark.parametrize(("response", "state"), [(b"HTTP/1.0 204\r\n", "Ready"), (b"", "NotReady")])
+def test_readiness_probe_can_run_alone(listen, response, state):
+    probe = Probe.model_validate(tcp(listen()) | {"readiness": http(listen(reply_with(response)))})
+    result = NetworkProber(parse_allowed_probes(["127.0.0.1"]))(probe, only_readiness=True).result(30)
+    assert (result.status.state, result.replies) == (state, {})
+
+
 def test_https_sends_name_and_path_and_ignores_certificate_and_proxy(listen, dns, tmp_path, monkeypatch):
     monkeypatch.setenv("https_proxy", "http://127.0.0.1:1")
     now, day, seen = datetime.now(UTC), timedelta(days=1), []

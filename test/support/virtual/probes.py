@@ -40,7 +40,9 @@ class FakeProber:
         ports = [handler.tcp_socket.port for handler in tried if handler.tcp_socket]
         self.attempts.append(name)
         self.connections += [(self._now(), name, port) for port in ports]
-        if not only_readiness or status.state is ProbeState.READY:
+        if only_readiness and not status.state.is_up:
+            status = ProbeStatus(state=ProbeState.NOT_READY, message=status.message)
+        else:
             self.results[name].append((self._now(), status.state))
         attempt.set_result(
             ProbeResult(status, {port: self.replies.get((name, port), Reply.ANSWERED) for port in ports})
