@@ -459,7 +459,6 @@ def test_connection_does_not_explain_a_second_power_on(home):
 
 def add_app(nas, role=Role.FOLLOWING):
     app = nas.apps["sonarr"] = App("sonarr", role, mounts={"sonarr-1"})
-    nas.workloads[app.name] = ""
     nas.pods["sonarr-1"] = Pod(app.name, is_bound=True, is_running=True, mounts_share=True)
     return app
 

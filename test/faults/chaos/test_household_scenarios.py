@@ -3,6 +3,7 @@
 import math
 import random
 from contextlib import ExitStack
+from dataclasses import replace
 from datetime import timedelta
 
 import pytest
@@ -337,3 +338,11 @@ def test_task_runs_or_is_shown_as_missed(nas_household, action):
     is_missed = action is Home.keep_off
     assert [run.seconds is None for run in task.runs] == [is_missed]
     assert ("backup" in nas.display.missed_tasks) == is_missed
+
+
+def test_judges_see_an_operator_that_lets_a_following_app_keep_the_nas_on(nas_household):
+    household, nas, _ = nas_household
+    household.cluster.assembly = replace(household.cluster.assembly, following_apps=False)
+    household.cluster.restart()
+    act(household, Home.unclaim, nas, 2000)
+    assert violations(household).keys() == {Rule.NO_TRUE_REASON}

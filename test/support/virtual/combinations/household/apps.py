@@ -34,6 +34,7 @@ class App:
     role: Role
     wanted_replicas: int = 1
     replicas: int = 1
+    is_deleted: bool = False
     stopped_at: float = -math.inf
     restored_at: float = -math.inf
     unmount_seconds: float = 60

@@ -162,7 +162,16 @@ class NasHousehold(ConnectedHousehold):
         spec = {"replicas": app.replicas, "selector": {"matchLabels": labels}, "template": template}
         annotations = {names.ANNOTATION_FOLLOWS_MACHINE: computer.name} if app.role is Role.FOLLOWING else {}
         computer.apps[app.name] = app
-        self._create_workload(computer, DEPLOYMENTS, app.name, spec, annotations=annotations)
+        body = {"metadata": {"name": app.name, "annotations": annotations}, "spec": spec}
+        run_sync(self.cluster.plane.server.local().create(resources.path(DEPLOYMENTS, NAMESPACE), body))
+
+    def delete_app(self, computer: Computer) -> str:
+        if not (app := self._choose_app(computer, *Role)):
+            return ""
+        app.is_deleted = True
+        path = resources.path(DEPLOYMENTS, NAMESPACE, app.name)
+        run_sync(self.cluster.plane.server.local().delete(path, {"propagationPolicy": "Background"}))
+        return f"{app.name} is deleted"
 
     def let_app_follow(self, computer: Computer) -> str:
         if not (app := self._choose_app(computer, Role.ORDINARY, Role.IN_DOUBT)):
@@ -207,7 +216,7 @@ class NasHousehold(ConnectedHousehold):
 
     def _apps(self, computer: Computer, *roles: Role) -> list[App]:
         """Return the apps with these roles that the person has not deleted."""
-        return [app for app in computer.apps.values() if app.role in roles and app.name in computer.workloads]
+        return [app for app in computer.apps.values() if app.role in roles and not app.is_deleted]
 
     def _choose_app(self, computer: Computer, *roles: Role) -> App | None:
         apps = self._apps(computer, *roles)

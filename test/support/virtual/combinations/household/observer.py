@@ -87,7 +87,7 @@ class Observer:
             if (app := computer.apps.get(workload)) and pod.is_bound:
                 _on_app_pod(computer, app, body, is_gone=is_gone)
             before = computer.pods.pop(name, None)
-            is_known = workload in computer.workloads or before is not None
+            is_known = workload in computer.workloads or workload in computer.apps or before is not None
             if is_known and not is_gone and not objects.is_finished_pod(body):
                 computer.pods[name] = pod
             if before is None or pod.node is not computer or workload not in computer.workloads:

@@ -566,11 +566,11 @@ class Household(Homelab):
         }
         return name, {"metadata": {"labels": {"app": name, "kind": kind}}, "spec": spec | pod}
 
-    def _create_workload(self, computer: Computer, resource: Any, name: str, spec: JsonObject, **metadata: Any) -> None:
+    def _create_workload(self, computer: Computer, resource: Any, name: str, spec: JsonObject) -> None:
         for each in self.machines:
             if each is computer or spec["template"]["spec"]["nodeSelector"][HOSTNAME] == f"node-{each.name}":
                 each.workloads[name] = resources.path(resource, NAMESPACE, name)
-        body = {"metadata": {"name": name, **metadata}, "spec": spec}
+        body = {"metadata": {"name": name}, "spec": spec}
         run_sync(self.cluster.plane.server.local().create(resources.path(resource, NAMESPACE), body))
 
     def delete_workloads(self, computer: Computer) -> str:

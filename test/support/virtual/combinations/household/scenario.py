@@ -104,11 +104,12 @@ _CONNECTED: Final = {
 _NAS: Final = {
     NasHousehold.deploy_app: 8,
     NasHousehold.start_import: 8,
-    NasHousehold.let_app_follow: 6,
+    NasHousehold.delete_app: 1,
     NasHousehold.remove_app_annotation: 2,
     NasHousehold.raise_replicas: 4,
     NasHousehold.add_task: 6,
 }
+_NAS_UNDO: Final = {NasHousehold.let_app_follow: 6}
 _NAS_OPENING: Final = (NasHousehold.deploy_app, NasHousehold.add_task)
 """Most seeds begin with each of these, so that the other actions meet an app and a task."""
 _NAS_OUTCOMES: Final = ("stopped apps", "tasks that ran", "missed tasks")
@@ -146,7 +147,7 @@ class HouseholdScenario:
         outcomes, self._opening = _OUTCOMES, ()
         if example == "nas":
             household_type, self._usual, outcomes = NasHousehold, self._usual | _NAS, outcomes + _NAS_OUTCOMES
-            self._opening = _NAS_OPENING
+            self._undo, self._opening = self._undo | _NAS_UNDO, _NAS_OPENING
         self.household = household_type(cluster, random.Random(f"household {seed}"))
         actions = [action.__name__ for action in self._usual | _OCCASIONAL | self._undo]
         self.household.counts.update(dict.fromkeys((*actions, *outcomes), 0))

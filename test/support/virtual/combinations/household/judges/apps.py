@@ -36,7 +36,7 @@ class AppJudge:
     def sample(self) -> None:
         computer, now = self._computer, self._world.now
         for app in computer.apps.values():
-            is_short = app.name in computer.workloads and app.replicas < app.wanted_replicas
+            is_short = not app.is_deleted and app.replicas < app.wanted_replicas
             is_short &= self._world.is_operator_running
             could_run = self._is_in_service()
             must_run = app.role is Role.ORDINARY or (could_run and self._demand.wanted.is_current)
@@ -85,5 +85,5 @@ class AppJudge:
         if self._action_at > computer.drivers["off"] - REACTION_SECONDS or not computer.has_heartbeat:
             return
         for app in computer.apps.values():
-            if app.role is Role.FOLLOWING and app.replicas and app.name in computer.workloads:
+            if app.role is Role.FOLLOWING and app.replicas and not app.is_deleted:
                 self._report(Rule.LOST_SHARE, f"got a power-off command before {app.name} was stopped")
