@@ -78,7 +78,7 @@ def test_forced_apply_leaves_apps_stopped_unless_it_sets_replicas(cluster, nas):
     apps = [nas.app(kind, kind.lower()) for kind in KINDS]
     apply_like_flux(cluster, *apps)
     nas.until_running(2)
-    nas.sleep()
+    nas.power_off_quickly()
     apply_like_flux(cluster, *apps)
     assert scales(cluster, apps) == [(0, "1")] * 2
 
@@ -89,7 +89,7 @@ def test_forced_apply_leaves_apps_stopped_unless_it_sets_replicas(cluster, nas):
 
     apply_like_flux(cluster, *apps)
     cluster.shell(re.search(r"`(kubectl annotate deployment [^`]*-)`", nas.explain())[1])
-    nas.sleep()
+    nas.power_off_quickly()
     assert (nas.commands(), nas.pods_at_power_off) == (["on", "off", "on", "off"], [[], []])
 
 
@@ -97,7 +97,7 @@ def test_app_returns_when_its_annotation_or_its_slot_is_removed(cluster, nas):
     apps = [nas.app(kind, kind.lower(), replicas=2) for kind in KINDS]
     cluster.apply_objects(apps)
     nas.until_running(4)
-    nas.sleep()
+    nas.power_off_quickly()
     nas.set_mode("off")
 
     with cluster.operator_killed():
@@ -115,13 +115,13 @@ def test_app_still_follows_after_a_rollout_is_undone(cluster, nas):
     app = nas.app("Deployment", "app")
     cluster.apply_objects([app])
     nas.until_running(1)
-    nas.sleep()
+    nas.power_off_quickly()
     nas.set_mode("on --wait")
     nas.until_running(1)
 
     for command in ("set image deployment/app app=other", "rollout undo deployment/app"):
         cluster.shell(f"kubectl -n {nas.name} {command}; kubectl -n {nas.name} rollout status deployment/app")
-    nas.sleep()
+    nas.power_off_quickly()
     assert scales(cluster, [app]) == [(0, "1")]
 
 

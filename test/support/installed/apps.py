@@ -9,7 +9,7 @@ from machine_ports import drop_packets, reply_with, serve
 
 from homelab_api import names
 from homelab_api.core import Pod
-from homelab_api.v2alpha1 import Group
+from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.runtime import MergePatch
 from installed.cluster import ROOT, component_objects
 from installed.secured import SecuredCluster
@@ -138,6 +138,13 @@ class Nas:
             f"{count} pods run",
             lambda: [pod.status.phase for pod in self.pods() if not pod.deleting] == ["Running"] * count,
         )
+
+    def power_off_quickly(self):
+        """Remove the activity check, which takes two real minutes. Power off, and return to the mode `auto`."""
+        patch = MergePatch({"spec": {"activityCheck": None}})
+        self.cluster.client.patch(Node, self.name, self.cluster.pool().namespace, patch)
+        self.set_mode("off --wait")
+        self.set_mode("auto")
 
     def sleep(self):
         """Let the idle timeout power the machine off."""
