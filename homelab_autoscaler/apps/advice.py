@@ -37,7 +37,7 @@ def why_not_following(app: App) -> str:
             f'stopping it would delete the data in its emptyDir volume "{volume}". If that data may be lost, annotate '
             f"the pod template with {names.ANNOTATION_SAFE_TO_EVICT}=true. Otherwise, use a PersistentVolumeClaim"
         )
-    if app.state in {AppState.RAISED, AppState.OVERRIDDEN}:
+    if app.state is AppState.OVERRIDDEN:  # Before that is stored, a cancelled power-off would hide the raise.
         return (
             "another writer raised its replicas after the operator had stopped it. Remove `replicas` from its "
             f"manifest, or use {names.ANNOTATION_FOLLOWS_SIGNAL} if KEDA or an HPA scales it. Then run "

@@ -55,7 +55,7 @@ class AppReconciler:
         self.annotated: Collection[AppKey] = ()
 
     def reconcile(self, _request: Request) -> Result:
-        """Scale the apps, then update the records. That order notices a raise before it cancels the power-off."""
+        """Scale the apps, then update the records."""
         deps, now, slots = self._deps, self._deps.clock.now(), self._deps.cached.slots.list()
         following = self._workloads.following()
         self.annotated = following.apps
@@ -120,7 +120,7 @@ class AppReconciler:
 
     def _report_problems(self, following: Following) -> None:
         """Record one event for each problem. `explain` and `doctor` show it for as long as it lasts."""
-        apps = [app for app in following.apps.values() if app.state is not AppState.RAISED]  # Its next write decides.
+        apps = following.apps.values()
         reported, self._problems = self._problems, {app.uid: following.problem_of(app) for app in apps}
         for app in apps:
             if (problem := self._problems[app.uid]) not in {"", reported.get(app.uid)}:

@@ -219,6 +219,19 @@ def test_operator_does_not_fight_a_writer_that_keeps_raising_the_replicas(cluste
 
 
 @exhaustive
+def test_raise_is_noticed_although_the_deployment_keeps_changing(cluster):
+    app = running_app(cluster)
+    wait_until_stopped(cluster, app)
+    conflict = 409, b'{"kind": "Status", "reason": "Conflict", "code": 409, "message": "modified"}'
+    cluster.intercept_requests(lambda method, path: conflict if method == "PATCH" and "/deployments/" in path else None)
+    app.patch(replicas=1)
+    cluster.run(20)
+    cluster.intercept_requests(lambda *_: None)
+    cluster.run(60)
+    assert app.state == (1, "overridden")
+
+
+@exhaustive
 def test_stale_count_on_a_running_app_is_removed(cluster):
     app = running_app(cluster)
     app.patch({STOPPED: "3"})

@@ -33,13 +33,13 @@ class AppsStopFirst(Monitor):
 
 
 def follows(pod: JsonObject, slot: str, state: ReplayState) -> bool:
-    """Return whether the pod belongs to an app that names the machine, and that no other writer has raised."""
+    """Return whether the pod belongs to an app that names the machine, and that is not marked as overridden."""
     for app in state.all("app"):
         stored, selector = annotations(app), app["spec"]["selector"]["matchLabels"]
-        is_raised = names.ANNOTATION_STOPPED_REPLICAS in stored and app["spec"]["replicas"] > 0
+        is_overridden = stored.get(names.ANNOTATION_STOPPED_REPLICAS) == "overridden"
         named = stored.get(names.ANNOTATION_FOLLOWS_SIGNAL) or stored.get(names.ANNOTATION_FOLLOWS_MACHINE, "")
         if selector.items() <= pod["metadata"].get("labels", {}).items():
-            return named.strip().lower() == slot and not is_raised
+            return named.strip().lower() == slot and not is_overridden
     return False
 
 
