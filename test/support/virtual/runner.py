@@ -153,6 +153,7 @@ class VirtualPool(PoolClient):
         self.ups = cluster.ups
         self.prober = cluster.prober
         self.uses = cluster.scripts.use
+        self.wrong_host_keys = cluster.scripts.wrong_host_keys
         self.counters = cluster.scripts.counters
         self.timetables = cluster.scripts.timetables
         self.power = cluster.power
@@ -339,7 +340,7 @@ def boot_seconds_for(scenario: Scenario) -> float:
 
 
 def _slot_spec(scenario: Scenario) -> dict[str, object]:
-    fields = {key: scenario.slot[key] for key in ("shutdownPodSpec", "dependsOn") if key in scenario.slot}
+    fields = {key: scenario.slot[key] for key in ("shutdownPodSpec", "dependsOn", "minOffTime") if key in scenario.slot}
     return _power_spec(scenario) | fields | {"activityCheck": scenario.slot.get("activityCheck")}
 
 

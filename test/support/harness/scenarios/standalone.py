@@ -9,11 +9,14 @@ from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
 from harness.scenarios.lifecycle import Scenario, shutdown, wait_until_off
+from harness.scenarios.requests import acting_user
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call
 from homelab_api.v2alpha1.pod import MIN_JOB_TTL
+from homelab_autoscaler.actions import modes
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.connection_record import ConnectionRecord
+from homelab_autoscaler.slot.responder import Identity, Responder
 
 if TYPE_CHECKING:
     from virtual.runner import VirtualPool
@@ -67,6 +70,30 @@ def standalone_falls_asleep(pool: VirtualPool, machine: str) -> None:
     pool.until("the probe fails", lambda: not pool.slot(machine).status.probe.state.is_up)
     pool.until("the probe succeeds", lambda: pool.slot(machine).status.probe.state.is_up)
     pool.settle()
+    shutdown(pool, machine)
+
+
+def another_device_answers(pool: VirtualPool, machine: str) -> None:
+    """Another device has the machine's address. A request starts it anyway, and the wrong host key is stored."""
+    pool.prober.replaced.add(machine)
+    pool.wrong_host_keys.add(machine)
+    pool.until("the wrong key", lambda: Responder.read(pool.slot(machine)).identity is Identity.WRONG_HOST_KEY)
+    modes.set_on(acting_user(pool), pool.slot(machine), None)
+    pool.until("the startup", lambda: Responder.read(pool.slot(machine)).was_started and pool.power(machine) == "up")
+    pool.prober.replaced.clear()
+    pool.wrong_host_keys.clear()
+    pool.until("the right key", lambda: Responder.read(pool.slot(machine)).identity is Identity.CONFIRMED)
+    modes.set_auto(acting_user(pool), pool.slot(machine))
+    pool.until("the power-off", lambda: pool.power(machine) == "off")
+
+
+def request_waits_for_off_time(pool: VirtualPool, machine: str) -> None:
+    """A claim follows a power-off at once, and its startup waits."""
+    shutdown(pool, machine)
+    claim = pool.create_claim(machine, Call.MANUAL)
+    pool.pass_time(60)
+    assert pool.power(machine) == "off"
+    pool.until("ready", lambda: pool.phase(claim) == "ready")
     shutdown(pool, machine)
 
 
@@ -165,6 +192,8 @@ STANDALONE_SCENARIOS: Final = (
     _scenario(probe_fails_during_boot),
     _scenario(probe_fails_at_release, before=_claim),
     _scenario(standalone_falls_asleep, before=_claim),
+    _scenario(another_device_answers, slot=_STANDALONE | {"driver": "redfish"}),
+    _scenario(request_waits_for_off_time, before=_claim, slot=_STANDALONE | {"minOffTime": "5m"}),
     _scenario(wake_only, slot={"standalone": True, "shutdownPodSpec": None}),
     _scenario(mount_wakes_machine, before=_add_worker),
     _scenario(load_is_measured, before=_add_worker),
