@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.apps.app import App, AppKey
 
 _MAX_QUOTED_LENGTH: Final = 128
-_ENABLE: Final = "set the Helm value followingApps.enabled=true"
+_NEEDS_VALUE: Final = "That needs the Helm value followingApps.enabled=true"
 
 
 class Following:
@@ -64,7 +64,7 @@ class Following:
         app = self.apps.get(key) if key else None
         if app is None or app.machine is None:
             command = follow_command(pod, slot)
-            return command and f"if its app may stop with the machine, {_ENABLE} and run `{command}`"
+            return command and f"if its app may stop with the machine, run `{command}`. {_NEEDS_VALUE}"
         problem = self.problem_of(app)
         return problem and f"let {app.key} follow the machine. It does not, because {problem}"
 

@@ -27,11 +27,11 @@ STOP_TIMEOUT: Final = timedelta(minutes=20)
 
 
 def next_record(record: FollowingApps, inputs: GuardInput) -> FollowingApps:
-    """Return the record with a new `stop` and `are_stopped`. `inputs` are those of the machine's shutdown."""
+    """Return the record with a new `stop` and `must_be_stopped`. `inputs` are those of the machine's shutdown."""
     if inputs.snapshot.heartbeat_lost is None or inputs.snapshot.has_unrecorded_boot:
         return record
     record = replace(record, stop=_next_stop(record, inputs))
-    return replace(record, are_stopped=_must_be_stopped(record, inputs))
+    return replace(record, must_be_stopped=_must_be_stopped(record, inputs))
 
 
 def recheck_times(record: FollowingApps, inputs: GuardInput) -> Iterator[datetime]:
@@ -48,9 +48,9 @@ def _must_be_stopped(record: FollowingApps, inputs: GuardInput) -> bool:
         return True
     if snapshot.is_running:
         is_going_off = record.current_stop is not None or _may_go_off(snapshot)
-        return is_going_off or (record.are_stopped and not snapshot.is_usable)
-    if record.are_stopped or snapshot.freeze:
-        return record.are_stopped
+        return is_going_off or (record.must_be_stopped and not snapshot.is_usable)
+    if record.must_be_stopped or snapshot.freeze:
+        return record.must_be_stopped
     silent_for_too_long = overdue_at(snapshot, inputs.settings)
     if silent_for_too_long and boot.state is not State.OFF:  # Apps outlast a reboot.
         return snapshot.now >= silent_for_too_long

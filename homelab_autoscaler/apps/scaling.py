@@ -67,15 +67,15 @@ def next_write(app: App, *, must_be_stopped: bool, is_follower: bool, keeps_retu
         is_follower: No problem keeps it from following that machine.
         keeps_returning: See `RecentStops`.
     """
-    is_ours = must_be_stopped and not app.follows_signal
+    needs_zero = must_be_stopped and not app.follows_signal
     match app.state:
-        case AppState.STOPPED if not (is_ours and is_follower):
+        case AppState.STOPPED if not (needs_zero and is_follower):
             return Write(None, app.stopped_replicas)
         case AppState.RAISED:  # `kubectl rollout undo` also brings back an old annotation.
-            return GIVE_UP if is_ours else CLEAN_UP
+            return GIVE_UP if needs_zero else CLEAN_UP
         case AppState.OVERRIDDEN if app.machine is None or app.follows_signal:
             return CLEAN_UP
-        case AppState.UNTOUCHED if is_ours and is_follower and app.spec.replicas:
+        case AppState.UNTOUCHED if needs_zero and is_follower and app.spec.replicas:
             return GIVE_UP if keeps_returning else Write(str(app.spec.replicas), 0)
         case _:
             return None

@@ -108,7 +108,7 @@ class AppReconciler:
         """Return what the slot's record says. While there can be none, only a running machine restores the app."""
         snapshot = self._deps.snapshots.read(slot.namespace, slot.name)
         if snapshot and FollowingApps.read(slot).count and not snapshot.is_left_alone:
-            return FollowingApps.read(slot).are_stopped
+            return FollowingApps.read(slot).must_be_stopped
         return app.state is AppState.STOPPED and not (snapshot and snapshot.is_running)
 
     def _report_error(self, app: App, slot: Node | None, error: ApiError) -> None:
@@ -138,7 +138,7 @@ class AppReconciler:
             return
         slot, old = snapshot.slot, FollowingApps.read(snapshot.slot)
         if not old.count:  # The slot may have been replaced.
-            old = replace(old, are_stopped=any(app.state is AppState.STOPPED for app in apps))
+            old = replace(old, must_be_stopped=any(app.state is AppState.STOPPED for app in apps))
         claim_uid = snapshot.owning_claim.uid if snapshot.owning_claim else ""
         inputs = GuardInput(Operation.SHUTDOWN_NODE, snapshot, deps.settings, deps.operator, claim_uid)
         addresses = old.node_addresses if view is None else _node_addresses(view, slot)

@@ -155,7 +155,7 @@ def _state_metrics(slots: Sequence[LabeledSlot]) -> Iterator[Metric]:
         "For each machine that an app follows: 1 while the apps should run, and 0 while they should be stopped",
         ("group", "slot"),
         (
-            (slot_labels, int(not record.are_stopped))
+            (slot_labels, int(not record.must_be_stopped))
             for slot_labels, slot in slots
             if (record := FollowingApps.read(slot)).count
         ),

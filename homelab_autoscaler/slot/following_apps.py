@@ -33,7 +33,7 @@ class FollowingApps(RecordWithDefaults):
 
     count: Count = 0
     """How many workloads name the machine."""
-    are_stopped: Flag = False
+    must_be_stopped: Flag = False
     """They should have no replicas."""
     node_addresses: tuple[Text, ...] = ()
     """The addresses of the nodes that have one of their pods. The machine sees their mounts as these clients."""
