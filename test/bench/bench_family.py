@@ -9,7 +9,7 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from observed.table import BRIEF, percentile, report
-from virtual.combinations.household.family import BOOT_SECONDS, STOP_SECONDS, play_days
+from virtual.combinations.household.family import BOOT_SECONDS, MAX_DAILY_USES, STOP_SECONDS, play_days
 from virtual.workload import DAY, HOUR, MINUTE
 
 if TYPE_CHECKING:
@@ -52,28 +52,30 @@ def explain_gap(boots: Sequence[Boot], needed: Sequence[Span]) -> Counter[str]:
     return gap
 
 
-def measure(seed: int) -> None:
+def measure(title: str, seed: int, min_daily_uses: int = 0) -> None:
     """Play one week and report the results."""
-    week = play_days(seed, DAYS)
+    week = play_days(seed, DAYS, min_daily_uses)
     needed, always_on = needed_spans(week), DAYS * DAY
     powered = sum(boot.off - boot.on for boot in week.boots)
     bound = covered_seconds(needed, 0, always_on)
-    print(f"week {seed}: {len(week.uses)} uses, {len(week.tasks)} tasks, {week.imports} imports")
+    print(f"{title}: {len(week.uses)} uses, {len(week.tasks)} tasks, {week.imports} imports")
     print(f"  {powered / HOUR:.1f} machine hours in {len(week.boots)} boots, lower bound {bound / HOUR:.1f}")
     for cause, seconds in explain_gap(week.boots, needed).most_common():
         print(f"    {seconds / MINUTE:+6.0f} min  {cause}")
     if week.waits:
         print(f"  uses wait: median {percentile(week.waits, 50):.0f} s, max {max(week.waits):.0f} s")
-    for problem in week.problems:
+    for problem in week.unserved + week.problems:
         print(f"  {problem}")
-    report(f"uses and tasks that were missed or cut short, week {seed}", week.unserved, 0)
-    report(f"violations of the household's rules, week {seed}", len(week.problems), 0)
+    report(f"uses and tasks that were missed or cut short, {title}", len(week.unserved), 0)
+    report(f"violations of the household's rules, {title}", len(week.problems), 0)
     false_wakes = sum(boot.is_false and boot.on > DAY for boot in week.boots)
-    report(f"false wakes after the first day, week {seed}", false_wakes, FALSE_WAKES_BAR)
+    report(f"false wakes after the first day, {title}", false_wakes, FALSE_WAKES_BAR)
     saving = 100 * (always_on - powered) / (always_on - bound)
-    report(f"share of the possible saving, week {seed}", saving, SAVING_BAR, "%", at_least=True)
+    report(f"share of the possible saving, {title}", saving, SAVING_BAR, "%", at_least=True)
 
 
 def main() -> None:
-    for argument in sys.argv[1:] or (["1"] if BRIEF else ["1", "2", "3"]):
-        measure(int(argument))
+    seeds = [int(argument) for argument in sys.argv[1:]] or ([1] if BRIEF else [1, 2, 3])
+    for seed in seeds:
+        measure(f"week {seed}", seed)
+    measure(f"busy week {seeds[0]}", seeds[0], MAX_DAILY_USES)

@@ -34,7 +34,7 @@ type Span = tuple[float, float]
 BOOT_SECONDS: Final = 90
 STOP_SECONDS: Final = 30
 _APP_STOP_SECONDS: Final = 10
-_MAX_DAILY_USES: Final = 6
+MAX_DAILY_USES: Final = 6
 _MAX_DAILY_IMPORTS: Final = 3
 _TASK_MINUTES: Final = {"backup": (10, 60), "scrub": (180, 300)}
 _SUNDAY: Final = 6
@@ -59,7 +59,7 @@ class Week:
         uses: Each use that got a connection.
         tasks: Each task that started.
         waits: For each of the uses, the seconds from its first attempt until its connection.
-        unserved: The number of uses and tasks that did not start, or did not last until their end.
+        unserved: A line for each use and task that did not start, or did not last until its end.
         problems: What the household's judges have found.
     """
 
@@ -68,17 +68,21 @@ class Week:
     tasks: list[Span] = field(default_factory=list)
     waits: list[float] = field(default_factory=list)
     imports: int = 0
-    unserved: int = 0
+    unserved: list[str] = field(default_factory=list)
     problems: list[str] = field(default_factory=list)
 
 
-def play_days(seed: int, days: int) -> Week:
+def _at(seconds: float, text: str) -> str:
+    return f"hour {seconds / HOUR:.2f}: {text}"
+
+
+def play_days(seed: int, days: int, min_daily_uses: int) -> Week:
     """Play the days. The same seed and code give the same result."""
     with seeded_cluster(seed, ALWAYS_ON_TIMINGS) as cluster:
         family = Family(cluster, random.Random(f"family {seed}"))
         with Network(family).installed():
             family.apply_example("nas")
-            return family.play(days)
+            return family.play(days, min_daily_uses)
 
 
 class Family(NasHousehold):
@@ -119,14 +123,14 @@ class Family(NasHousehold):
     def _task_seconds(self, task: Task) -> float:
         return random.Random(f"{task.name} {task.due_at} {self._task_seed}").uniform(*_TASK_MINUTES[task.name]) * MINUTE
 
-    def _plan(self, nas: Computer, days: int) -> None:
+    def _plan(self, nas: Computer, days: int, min_daily_uses: int) -> None:
         """Choose everything in advance, so that the operator's behaviour cannot change the week."""
         rng = self._rng
         self.schedule_task(nas, "backup", self._next_local_time(3), DAY, has_load=True)
         scrub = self._next_local_time(0.4)
         self.schedule_task(nas, "scrub", scrub + timedelta(days=(_SUNDAY - scrub.weekday()) % 7), WEEK, has_load=True)
         for day in range(days):
-            for _ in range(rng.randint(0, _MAX_DAILY_USES)):
+            for _ in range(rng.randint(min_daily_uses, MAX_DAILY_USES)):
                 client, hours, minutes = rng.choice(((self._tv, (15, 22), (45, 150)), (self._laptop, (8, 23), (2, 45))))
                 visit = Visit(client, list(PAUSES[0]), rng.uniform(*minutes) * MINUTE)
                 self._planned_visits.append((self._time_on(day, rng.uniform(*hours)), visit))
@@ -149,10 +153,10 @@ class Family(NasHousehold):
     def _now(self) -> float:
         return self.world.now - self._start
 
-    def play(self, days: int) -> Week:
+    def play(self, days: int, min_daily_uses: int) -> Week:
         (nas,), week, end = self.machines, self._week, days * DAY
         self._start = self.world.now
-        self._plan(nas, days)
+        self._plan(nas, days, min_daily_uses)
         self.create_app(nas, self._app, _APP_STOP_SECONDS)
         for client in self._programs:
             self._watcher.retry(client)
@@ -164,17 +168,17 @@ class Family(NasHousehold):
         week.boots = [Boot(boot.on, min(boot.off, end), boot.is_false) for boot in week.boots if boot.on < end]
         runs = [run for task in nas.tasks for run in task.runs]
         week.tasks = [(run.at - self._start, run.at - self._start + run.seconds) for run in runs if run.seconds]
-        week.unserved += len(runs) - len(week.tasks) + self._count_cut_short(nas)
-        week.problems = [f"hour {(at - self._start) / HOUR:.2f}: {text}" for at, text in self._violations(nas)]
+        week.unserved += [_at(run.at - self._start, "a task is missed") for run in runs if not run.seconds]
+        week.unserved += [_at(start, "a use or task is cut short") for start in self._cut_short(nas)]
+        violations = sorted(self.judges[nas.name].violations.values())
+        week.problems = [_at(at - self._start, text) for at, text in violations]
         return week
 
-    def _violations(self, nas: Computer) -> list[tuple[float, str]]:
-        return sorted(self.judges[nas.name].violations.values())
-
-    def _count_cut_short(self, nas: Computer) -> int:
+    def _cut_short(self, nas: Computer) -> list[float]:
+        """Return the start of each use and task during which the power state changed."""
         now = self.cluster.time.now()
         changes = [self._now - (now - time).total_seconds() for time, _ in nas.machine.history]
-        return sum(any(start < at < end for at in changes) for start, end in self._week.uses + self._week.tasks)
+        return [start for start, end in self._week.uses + self._week.tasks if any(start < at < end for at in changes)]
 
     def _record_power(self, machine: Machine) -> None:
         boots, nas = self._week.boots, self.machines[0]
@@ -201,5 +205,5 @@ class Family(NasHousehold):
             self._week.uses.append((self._now, self._now + computer.visit.seconds))
             self._week.waits.append(self._now - self._asked_at)
         else:
-            self._week.unserved += 1
+            self._week.unserved.append(_at(self._asked_at, f"the use with {computer.visit.client.label} is {outcome}"))
         super()._end_visit(computer, outcome)
