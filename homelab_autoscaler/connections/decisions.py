@@ -78,9 +78,27 @@ def next_record(
 
 
 def after_use(record: ConnectionRecord) -> ConnectionRecord:
-    """Return the record of a machine that is in use, which shows that its last waker was no monitor."""
-    waker = record.request.connection.key if record.request else None
-    return replace(record, short_sleep_echoes=tuple(echo for echo in record.short_sleep_echoes if echo.key != waker))
+    """Return the record of a machine that is in use, which suggests that its last waker was no monitor.
+
+    Some machines are in use after every boot, as in a library scan, so an echo is not forgotten twice in a row.
+    """
+    if record.request is None:
+        return record
+    waker = record.request.connection
+    record = replace(record, short_sleep_echoes=_without(waker, record.short_sleep_echoes))
+    was_forgotten = record.used_echo is not None and record.used_echo.key == waker.key
+    if was_forgotten or not _was_woken_by_echo(record):
+        return record
+    return replace(record, echoes=_without(waker, record.echoes), used_echo=waker)
+
+
+def _without(connection: Connection, echoes: Sequence[Connection]) -> tuple[Connection, ...]:
+    return tuple(echo for echo in echoes if echo.key != connection.key)
+
+
+def _was_woken_by_echo(record: ConnectionRecord) -> bool:
+    request = record.request
+    return request is not None and request.boot_id == record.boot_id and _is_among(request.connection, record.echoes)
 
 
 def _connection(series: Series) -> Connection:
@@ -97,10 +115,10 @@ def _end_sleep(record: ConnectionRecord) -> ConnectionRecord:
 
     An echo wakes the machine before slower monitors are seen. They would take turns if such a sleep forgot them.
     """
-    request = record.request
-    is_cut_short = request and request.boot_id == record.boot_id and _is_among(request.connection, record.echoes)
     echoes = {echo.key: replace(echo, name="") for echo in (*record.short_sleep_echoes, *record.echoes)}
-    return replace(record, since=None, short_sleep_echoes=tuple(echoes.values())[-MAX_SERIES:] if is_cut_short else ())
+    kept = tuple(echoes.values())[-MAX_SERIES:] if _was_woken_by_echo(record) else ()
+    used_echo = record.used_echo if record.used_echo and _is_among(record.used_echo, record.echoes) else None
+    return replace(record, since=None, short_sleep_echoes=kept, used_echo=used_echo)
 
 
 def _is_mount_of_app(series: Series, record: ConnectionRecord, app_nodes: Collection[str]) -> bool:

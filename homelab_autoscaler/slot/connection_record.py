@@ -110,6 +110,8 @@ class ConnectionRecord(RecordWithDefaults):
     """The `echoes` of the previous time that the machine was down."""
     short_sleep_echoes: tuple[Connection, ...] = ()
     """Earlier `echoes`, kept while echoes keep waking the machine. Use removes the one that has woken it."""
+    used_echo: Connection | None = None
+    """An echo that was removed from `echoes`, because use followed its wake. It is not removed twice in a row."""
     wakes: tuple[ClientWake, ...] = ()
     """The requests of the last day that were followed by a boot."""
     frequent_clients: tuple[Text, ...] = ()

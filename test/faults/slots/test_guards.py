@@ -14,6 +14,7 @@ from unittest import mock
 import pytest
 from upstream.homelab_state import hold_lease
 from virtual.activity import ACTIVITY_CHECK
+from virtual.apps import FOLLOWS, MountingApp
 from virtual.cli import run_cli
 from virtual.cluster import NAMESPACE
 from virtual.drivers import redfish_slot_spec
@@ -701,6 +702,41 @@ def check_mounted_by_shed_node(cluster, operation):
     expect_no_job(cluster, operation, lambda: cluster.ups.report(LOW_BATTERY))
 
 
+def add_following_app(cluster, operation, stop_seconds):
+    cluster.assembly = replace(cluster.assembly, following_apps=True)
+    cluster.restart()
+    prepare_standalone_operation(cluster, operation)
+    cluster.add_machine("base", create_slot=False, on=True, boot_seconds=1)
+    app = MountingApp(cluster.client, {FOLLOWS: "m"}, stop_seconds=stop_seconds)
+    cluster.run(5)
+    return app
+
+
+def check_apps_running(cluster, operation):
+    """A machine is not powered off while an app that follows it is still stopping."""
+    add_following_app(cluster, operation, stop_seconds=600)
+    expect_no_job(cluster, operation, lambda: set_off(cluster))
+
+
+def check_apps_running_in_power_cut(cluster, operation):
+    """That also holds in a power cut, for the pool's drain timeout."""
+    cluster.apply_group(ups=UPS_SPEC | {"drainTimeout": "5m"})
+    add_following_app(cluster, operation, stop_seconds=600)
+    expect_no_job(cluster, operation, lambda: cluster.ups.report(LOW_BATTERY))
+
+
+def check_apps_restarted(cluster, operation):
+    """After a freeze has cancelled the power-off, the apps are not stopped again at once."""
+    app = add_following_app(cluster, operation, stop_seconds=1)
+    set_off(cluster)
+    cluster.until("the app is stopped", lambda: app.state == (0, "1"), 60)
+    cluster.run(2)
+    run_cli(cluster, "freeze pool --for 1h")
+    cluster.run(2)
+    expect_no_job(cluster, operation, lambda: run_cli(cluster, "unfreeze pool"))
+    assert app.state == (1, None)
+
+
 def check_host_not_ready(cluster, operation):
     """A machine is not started while its host is booting."""
     cluster.add_machine("host", boot_seconds=200)
@@ -789,6 +825,7 @@ SCENARIOS = {
     "guests_unknown": {check_guests_unknown: SHUTDOWN},
     "in_use": {check_in_use: SHUTDOWN, check_use_begins_during_drain: SHUTDOWN},
     "boot_grace": {check_boot_grace: SHUTDOWN},
+    "apps_restarted": {check_apps_restarted: SHUTDOWN},
     "mounted": {check_mounted: SHUTDOWN},
     "mounted_by_shed_node": {check_mounted_by_shed_node: SHUTDOWN},
     "mass_failure": {check_mass_failure: SHUTDOWN},
@@ -801,6 +838,8 @@ SCENARIOS = {
     "just_powered_off": {check_just_powered_off: STARTUP},
     "startup_throttled": {check_startup_throttled: STARTUP},
     "device_cooling_down": {check_device_cooling_down: BOTH},
+    "apps_running": {check_apps_running: SHUTDOWN},
+    "apps_running_in_power_cut": {check_apps_running_in_power_cut: SHUTDOWN},
     "unchecked": {check_activity_unchecked: SHUTDOWN},
     "outdated_heartbeat": {check_outdated_heartbeat: SHUTDOWN},
 }

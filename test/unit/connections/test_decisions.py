@@ -148,6 +148,25 @@ def test_echo_that_was_followed_by_use_wakes_again_after_another_echo(nas):
     assert nas.waker == "192.0.2.20"
 
 
+def test_echo_that_was_followed_by_use_wakes_once_more_but_not_for_ever(nas):
+    wakers = []
+    for _ in range(4):
+        nas.report(TV_ECHO)
+        wakers.append(nas.waker)
+        nas.boot_and_go_down()
+        nas.record = after_use(after_use(nas.record))
+    assert wakers == ["192.0.2.20", "192.0.2.20", None, None]
+
+
+def test_use_after_another_wake_does_not_forget_an_ignored_mount(nas):
+    for _ in range(2):
+        nas.report(MOUNT)
+        nas.boot_and_go_down()
+    nas.record = after_use(nas.record)
+    nas.report(MOUNT)
+    assert nas.waker is None
+
+
 def test_echo_wakes_again_after_a_sleep_that_no_echo_has_ended(nas):
     for series in (TV_ECHO, Series(client="192.0.2.21", port=445)):
         nas.report(series)

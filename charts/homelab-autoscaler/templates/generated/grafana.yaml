@@ -90,7 +90,7 @@ data:
           "id": 2,
           "type": "stat",
           "title": "Requested",
-          "description": "`homelab_autoscaler_group_claims`: Active claims that are not being deleted, by claim source: IncreaseSize, Manual, Script, PowerTest, Schedule, Adopt, ManualPowerOn, Wake, Connection, WakeOnDemand, Maintenance, Rollout, Dependency, DeleteNodes, DecreaseTargetSize.",
+          "description": "`homelab_autoscaler_group_claims`: Active claims that are not being deleted, by claim source: IncreaseSize, Manual, Script, PowerTest, Schedule, Adopt, ManualPowerOn, Wake, Connection, Timetable, WakeOnDemand, Maintenance, Rollout, Dependency, DeleteNodes, DecreaseTargetSize.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -487,7 +487,7 @@ data:
           "id": 10,
           "type": "timeseries",
           "title": "Active claims by source",
-          "description": "`homelab_autoscaler_group_claims`: Active claims that are not being deleted, by claim source: IncreaseSize, Manual, Script, PowerTest, Schedule, Adopt, ManualPowerOn, Wake, Connection, WakeOnDemand, Maintenance, Rollout, Dependency, DeleteNodes, DecreaseTargetSize.",
+          "description": "`homelab_autoscaler_group_claims`: Active claims that are not being deleted, by claim source: IncreaseSize, Manual, Script, PowerTest, Schedule, Adopt, ManualPowerOn, Wake, Connection, Timetable, WakeOnDemand, Maintenance, Rollout, Dependency, DeleteNodes, DecreaseTargetSize.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
