@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.core import CoreNode, Job
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.apps.app import APP_KINDS, AppState, app_of_pod, trim_app
+from homelab_autoscaler.apps.following import Following
 from homelab_autoscaler.apps.record import next_record, recheck_times
 from homelab_autoscaler.apps.scaling import RecentStops, next_write
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
@@ -27,12 +28,11 @@ from homelab_autoscaler.slot.following_apps import FollowingApps
 from homelab_autoscaler.slot.machine_addresses import canonical_host
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator
+    from collections.abc import Iterator
     from datetime import datetime
 
     from homelab_api.meta import KubeObject
-    from homelab_autoscaler.apps.app import App, AppKey
-    from homelab_autoscaler.apps.following import Following
+    from homelab_autoscaler.apps.app import App
     from homelab_autoscaler.controllers.demand.workloads import Workloads
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.demand.cluster import ClusterView
@@ -45,21 +45,20 @@ class AppReconciler:
     """Keeps the slots' `FollowingApps` records and the replicas of the annotated workloads up to date.
 
     Attributes:
-        annotated: The workloads that had one of the operator's annotations in the last reconcile.
+        following: The apps of the last reconcile.
     """
 
     def __init__(self, deps: ControllerDependencies, workloads: Workloads) -> None:
         self._deps, self._workloads = deps, workloads
         self._stops = RecentStops()
         self._problems: dict[str, str] = {}
-        self.annotated: Collection[AppKey] = ()
+        self.following = Following((), ())
 
     def reconcile(self, _request: Request) -> Result:
         """Scale the apps, then update the records."""
         deps, now, slots = self._deps, self._deps.clock.now(), self._deps.cached.slots.list()
-        following = self._workloads.following()
-        self.annotated = following.apps
-        if following.apps:
+        following = self.following = self._workloads.following()
+        if following.is_in_use:
             self._workloads.start(_NAME, with_devices=False)
         else:
             self._workloads.stop(_NAME)
@@ -69,14 +68,14 @@ class AppReconciler:
                 self._scale(app, following, now)
             except ApiError as error:  # The other apps must not wait for this one. `ErrorReporter` requeues.
                 self._report_error(app, following.named_slot(app), error)
-        view = self._workloads.view() if following.apps else None
+        view = self._workloads.view() if following.is_in_use else None
         times: list[datetime] = []
         for slot in slots:
             try:
                 times += self._update_record(slot, following, view)
             except ApiError as error:
                 report_on(slot, error)
-        if following.apps and view is None:
+        if following.is_in_use and view is None:
             times.append(deps.after_retry_interval(now))
         return deps.requeue_by(min((time for time in times if time > now), default=None), now)
 
@@ -130,7 +129,8 @@ class AppReconciler:
     def _update_record(self, slot: Node, following: Following, view: ClusterView | None) -> Iterator[datetime]:
         """Store the slot's next record, and yield when to look at it again."""
         deps, apps = self._deps, following.apps_naming(slot)
-        if not apps:
+        count = len(apps) + len(following.deleted_followers_of(slot))
+        if not count:
             patch_slot_records(deps.client, slot, FollowingApps.changes(slot, None))
             return
         snapshot = deps.snapshots.read(slot.namespace, slot.name)
@@ -141,8 +141,7 @@ class AppReconciler:
             old = replace(old, must_be_stopped=any(app.state is AppState.STOPPED for app in apps))
         claim_uid = snapshot.owning_claim.uid if snapshot.owning_claim else ""
         inputs = GuardInput(Operation.SHUTDOWN_NODE, snapshot, deps.settings, deps.operator, claim_uid)
-        addresses = old.node_addresses if view is None else _node_addresses(view, slot)
-        record = next_record(replace(old, count=len(apps), node_addresses=addresses), inputs)
+        record = next_record(replace(_with_pods(old, view, slot) if view else old, count=count), inputs)
         changes = record.changes_to(slot)
         if record.awaits_baseline and not old.awaits_baseline:  # The last answer has ignored the apps' mounts.
             changes |= snapshot.activity.without_answer().changes_or_removal(slot)
@@ -150,17 +149,20 @@ class AppReconciler:
         yield from recheck_times(record, inputs)
 
 
-def _node_addresses(view: ClusterView, slot: Node) -> tuple[str, ...]:
+def _with_pods(record: FollowingApps, view: ClusterView, slot: Node) -> FollowingApps:
     pods = MachineNeeds(view, Trigger()).following_pods(slot)
     nodes = filter(None, (view.node_named(pod.state.node_name) for pod in pods))
-    return tuple(sorted({canonical_host(entry.address) for node in nodes for entry in node.status.addresses}))
+    addresses = {canonical_host(entry.address) for node in nodes for entry in node.status.addresses}
+    apps = {str(app_of_pod(pod)) for pod in pods}
+    return replace(record, apps_with_pods=tuple(sorted(apps)), node_addresses=tuple(sorted(addresses)))
 
 
 def setup(manager: Manager, deps: ControllerDependencies, workloads: Workloads) -> None:
     """Register the apps controller. Without `--following-apps`, it only removes records."""
 
     def requests(obj: KubeObject) -> list[Request]:
-        return [_REQUEST] if reconciler.annotated or FollowingApps.annotation in obj.metadata.annotations else []
+        has_record = FollowingApps.annotation in obj.metadata.annotations
+        return [_REQUEST] if has_record or reconciler.following.is_in_use else []
 
     def on_app_change(app: App) -> list[Request]:
         if not app.is_annotated:
@@ -169,8 +171,8 @@ def setup(manager: Manager, deps: ControllerDependencies, workloads: Workloads) 
         return [_REQUEST]
 
     def on_workload_change(obj: KubeObject | None) -> None:
-        is_pod_of_app = isinstance(obj, PodSummary) and app_of_pod(obj) in reconciler.annotated
-        if is_pod_of_app or (obj is None and reconciler.annotated):
+        is_pod_of_app = isinstance(obj, PodSummary) and reconciler.following.followed_by(obj)
+        if is_pod_of_app or (obj is None and reconciler.following.is_in_use):
             controller.enqueue(_REQUEST)
 
     reconciler, builder = AppReconciler(deps, workloads), ControllerBuilder(manager, _NAME)

@@ -99,7 +99,7 @@ class ClusterView:
     @cached_property
     def following(self) -> Following:
         """The apps that follow a machine."""
-        return Following((app for kind in APP_KINDS for app in self.all(kind)), self.all(Node))
+        return Following([app for kind in APP_KINDS for app in self.all(kind)], self.all(Node))
 
     def is_ignored(self, pod: PodSummary, slot: Node) -> bool:
         """Return whether the pod is no reason for the slot's node to be on, wherever else it could run."""

@@ -32,7 +32,7 @@ def check_following_apps(state: DoctorState) -> Iterator[Finding]:
     problems = {key: problem for key, app in following.apps.items() if (problem := _check_app(state, following, app))}
     yield from problems.values()
     for slot in state.slots:
-        if working := [str(app.key) for app in following.followers_of(slot) if app.key not in problems]:
+        if working := [str(app.key) for app in following.apps_naming(slot) if app.key not in problems]:
             yield _CHECK.passed(f"These follow the machine: {join_first(working, _MAX_LISTED)}.", state.name_of(slot))
 
 

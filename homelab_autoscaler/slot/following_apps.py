@@ -32,9 +32,11 @@ class FollowingApps(RecordWithDefaults):
     operator_only = True
 
     count: Count = 0
-    """How many workloads name the machine."""
+    """How many workloads name the machine, or were deleted and still have pods."""
     must_be_stopped: Flag = False
     """They should have no replicas."""
+    apps_with_pods: tuple[Text, ...] = ()
+    """Those that have pods. The pods of a deleted workload follow the machine until they are gone."""
     node_addresses: tuple[Text, ...] = ()
     """The addresses of the nodes that have one of their pods. The machine sees their mounts as these clients."""
     stop: AppStop | None = None

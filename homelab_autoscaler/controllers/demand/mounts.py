@@ -50,8 +50,8 @@ class WatchedMounts(Mounts):
             return []
         view = self._workloads.uncached_view() if uncached else self._workloads.view()
         pods = MachineNeeds(view, Trigger()).following_pods(slot) if view else []
-        with_pods = set(map(app_of_pod, pods))
-        return [str(app.key) for app in followers if view is None or app.spec.replicas or app.key in with_pods]
+        with_pods = {str(app_of_pod(pod)) for pod in pods}
+        return [key for key, replicas in followers.items() if view is None or replicas or key in with_pods]
 
     def remember(self, view: ClusterView, needs: MachineNeeds) -> None:
         """Remember each node with a mount until it is off, because its drain removes the pods earlier."""

@@ -180,7 +180,7 @@ class Workloads:
     def following(self) -> Following:
         """Return the apps that follow a machine. This needs no watch of pods."""
         apps = [app for kind in self._app_kinds for app in self._cache.lister(kind).list()]
-        return Following(apps, self._cache.lister(Node).list() if apps else ())
+        return Following(apps, self._cache.lister(Node).list() if self._app_kinds else ())
 
     def node_names(self) -> list[str]:
         """Return the names of all Nodes. This needs no watch of workloads."""

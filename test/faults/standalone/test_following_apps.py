@@ -26,7 +26,7 @@ from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call, Node
-from homelab_autoscaler.apps.app import StatefulSetApp
+from homelab_autoscaler.apps.app import DeploymentApp, StatefulSetApp
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.following_apps import FollowingApps
 
@@ -396,6 +396,31 @@ def test_mount_of_the_app_wakes_nothing_but_other_ports_of_its_node_do(cluster, 
     assert job_commands(cluster) == []
     watcher.connect(client=node, port=8096)
     cluster.until("the app is back", lambda: app.state == (1, None), 120)
+
+
+@exhaustive
+def test_last_pod_of_a_deleted_app_wakes_nothing(cluster):
+    app = running_app(cluster, stop_seconds=300)
+    shut_down(cluster)
+    cluster.run(60)
+    cluster.client.delete(DeploymentApp, app.name, APP_NAMESPACE)
+    cluster.run(60)
+    cluster.restart()
+    cluster.run(60)
+    assert (len(app.pods()), job_commands(cluster)) == (1, [])
+    cluster.run(240)
+    assert (job_commands(cluster), FollowingApps.annotation in cluster.slot().metadata.annotations) == ([], False)
+
+
+@exhaustive
+def test_power_off_waits_for_the_last_pod_of_a_deleted_app(cluster):
+    app = running_app(cluster, stop_seconds=600)
+    del cluster.scripts.open_files["m"]
+    cluster.client.delete(DeploymentApp, app.name, APP_NAMESPACE)
+    run_cli(cluster, "off m")
+    cluster.run(580)
+    assert (len(app.pods()), job_commands(cluster)) == (1, [])
+    wait_for_power(cluster, "off", 240)
 
 
 @exhaustive
