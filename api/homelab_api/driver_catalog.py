@@ -41,6 +41,7 @@ class DriverCapabilities:
         probe_if: Whether the device can report the power state with the given settings.
         two_way: The driver also has a field directly in `spec.power`, where it handles both startup and shutdown. The
             device supports a graceful shutdown and a forced power-off.
+        is_bmc: The device is part of the machine, so it answers while the machine's host is off.
         relay: The device switches mains power. It removes power at once and cannot see the operating system.
         relay_if: Set with `relay` if the device is a relay only with certain settings. See `is_relay`.
         secret_keys: The keys that the driver reads from the Secret in `secretName`, which `init` asks for. Each inner
@@ -54,6 +55,7 @@ class DriverCapabilities:
     probe_rank: int | None
     probe_if: Callable[[JsonObject], bool] = lambda _: True
     two_way: bool = False
+    is_bmc: bool = False
     relay: bool = False
     relay_if: SettingsCondition | None = None
     secret_keys: tuple[tuple[str, ...], ...] = (("username", "password"),)
@@ -89,12 +91,14 @@ DRIVERS: Final = {
         secret_keys=(("ssh-privatekey",),),
     ),
     "ipmi": DriverCapabilities(
-        devices=device_identity.ipmi, powers_on=True, powers_off=True, probe_rank=2, two_way=True
+        devices=device_identity.ipmi, powers_on=True, powers_off=True, probe_rank=2, two_way=True, is_bmc=True
     ),
     "redfish": DriverCapabilities(
-        devices=device_identity.redfish, powers_on=True, powers_off=True, probe_rank=1, two_way=True
+        devices=device_identity.redfish, powers_on=True, powers_off=True, probe_rank=1, two_way=True, is_bmc=True
     ),
-    "amt": DriverCapabilities(devices=device_identity.amt, powers_on=True, powers_off=True, probe_rank=2, two_way=True),
+    "amt": DriverCapabilities(
+        devices=device_identity.amt, powers_on=True, powers_off=True, probe_rank=2, two_way=True, is_bmc=True
+    ),
     "plug": DriverCapabilities(
         devices=device_identity.plug,
         powers_on=True,

@@ -15,11 +15,13 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 
 from homelab_api import names
+from homelab_api.driver_catalog import DRIVERS
 from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.claim.take_back import TakeBack
 from homelab_autoscaler.claim.transitions import STARTUP_FAILURES
 from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start
+from homelab_autoscaler.lifecycle.jobs.command import state_reporting_step
 from homelab_autoscaler.lifecycle.observation.forced_silence import forced_shutdown_at
 from homelab_autoscaler.lifecycle.observation.slot_objects import SlotObjects
 from homelab_autoscaler.phase import ClaimInput, Input, Operation, has_duplicate_claims
@@ -114,7 +116,10 @@ class SlotSnapshot(SlotObjects):
 
     @cached_property
     def silent_host(self) -> str:
-        """The first name in `spec.dependsOn` whose machine does not respond, or ""."""
+        """The first name in `spec.dependsOn` that does not respond and may be the machine's power device, or ""."""
+        device = state_reporting_step(self.slot) if self.slot.spec.depends_on else None
+        if device is not None and DRIVERS[device.driver].is_bmc:
+            return ""
         hosts = filter(None, map(self.related, self.slot.spec.depends_on))
         return next((host.slot.name for host in hosts if not host.is_running), "")
 

@@ -7,8 +7,10 @@ from datetime import timedelta
 import pytest
 from virtual.activity import ACTIVITY_CHECK
 from virtual.cluster import NAMESPACE, VirtualCluster
+from virtual.drivers import redfish_slot_spec
 from virtual.operator import pause_watch_events
 from virtual.pending_pods import CAPACITY, create_pending_pod
+from virtual.people import hang
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api.core import Pod
@@ -375,6 +377,19 @@ def test_host_that_crashes_is_started_again_for_a_requested_guest(cluster, kind)
     lose_power(cluster, "m", "host")
     cluster.run(120)
     wait(cluster, lambda: cluster.slot().status.display_status == "On", within=1800)
+
+
+@pytest.mark.exhaustive
+def test_hung_dependent_with_a_bmc_is_not_shown_off_while_its_host_is_down(cluster):
+    add_host(cluster)
+    add_guest(cluster, **redfish_slot_spec("m"))
+    claim = start_guest(cluster)
+    hang(cluster)
+    cluster.run(120)
+    cluster.delete_claim(claim)
+    lose_power(cluster, "host")
+    cluster.run(1200)
+    assert (cluster.slot().status.display_status, cluster.commands("host")) == ("Problem", ["on"])
 
 
 @pytest.mark.exhaustive
