@@ -208,7 +208,7 @@ test-partners: servers
 	@command -v talosctl >/dev/null || test -x $(TALOS)/bin/talosctl || \
 		$(CONDA) $(TALOS) --no-deps talosctl=1.12.6
 	@$(AS_ROOT) env PATH="$$PATH:$(TALOS)/bin:/usr/sbin:/sbin" $(BIN)/python -m pytest -m '$(PARTNERS)' test/integration/power \
-		test/integration/install/test_activity_script.py test/integration/install/test_activity_counters.py \
+		test/integration/install/test_activity_*.py \
 		test/integration/install/test_media_drop_ins.py test/integration/install/test_init_ssh.py \
 		test/integration/ups test/integration/home_assistant test/integration/install/test_init.py
 

@@ -175,8 +175,8 @@ def test_metrics_docs_match_exported_metrics(demo):
     assert {name for name, *_ in rows} == exported.keys()
     for name, kind, labels, meaning in rows:
         assert (exported[name].type, exported[name].documentation) == (kind, meaning)
-        # The demo keeps no Node objects.
-        is_optional = name.endswith("_node_powered_off") or OPTIONAL_METRICS.search(name)
+        # The demo keeps no Node objects, and has no following app.
+        is_optional = name.endswith(("_node_powered_off", "_slot_apps_wanted")) or OPTIONAL_METRICS.search(name)
         needs_series = labels.startswith("`group`") and not is_optional
         assert exported[name].samples or not needs_series, f"the day has no series of {name}"
         for sample in exported[name].samples:

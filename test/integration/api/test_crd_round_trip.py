@@ -227,6 +227,7 @@ FULL_OBJECTS = [
         spec=SlotSpec(
             kubernetes_node_name="node-1.lan",
             depends_on=["host"],
+            min_off_time=timedelta(seconds=30),
             startup_pod_spec=POD,
             shutdown_pod_spec=POD,
             reclaim_pod_spec=POD,
