@@ -137,6 +137,8 @@ def unary_call(
         options = [
             ("grpc.default_authority", connection.server_hostname),
             ("grpc.enable_http_proxy", 0),
+            # After an early GOAWAY, grpcio can retry in a loop that allocates memory until the timeout.
+            ("grpc.enable_retries", 0),
             ("grpc.max_receive_message_length", MAX_REPLY_BYTES),
             ("grpc.per_message_decompression", 0),  # No caller requests compression.
         ]

@@ -58,6 +58,17 @@ def test_connection_lost_during_a_call_is_not_reported_as_a_status_from_the_serv
     assert caught.value.has_responded
 
 
+@pytest.mark.slow
+def test_call_does_not_wait_for_its_timeout_if_the_server_starts_with_goaway():
+    for _ in range(200):  # With retries, grpcio leaves about one such call in 50 pending.
+        client, server = socket.socketpair()
+        with FakeTlsSocket(fileno=client.detach()) as wrapped, server:
+            server.sendall(EMPTY_SETTINGS_FRAME + GOAWAY_FRAME)
+            server.shutdown(socket.SHUT_WR)
+            with pytest.raises(ConnectionLostError):
+                unary_call(wrapped, "/a.B/C", b"", metadata=(), timeout=10)
+
+
 def test_call_times_out_when_the_server_does_not_respond(connection):
     with pytest.raises(grpc.RpcError) as caught:
         unary_call(connection[0], "/a.B/C", b"", metadata=(), timeout=0.05)
