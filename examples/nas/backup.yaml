@@ -3,7 +3,6 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   name: nightly
-  namespace: default  # the namespace of your data
 spec:
   schedule: "0 3 * * *"
   timeZone: Europe/Berlin  # your time zone

@@ -171,6 +171,7 @@ def test_backup_that_outlasts_the_idle_timeout_finishes_before_the_power_off(clu
 def test_nas_wakes_for_its_nfs_volume_and_stays_on_during_a_copy(cluster):
     group, slot = read("nas/pool.yaml")
     (cron_job,) = read("nas/backup.yaml")
+    cron_job["metadata"]["namespace"] = "default"
     add_nas(cluster)
     pod = cron_job["spec"]["jobTemplate"]["spec"]["template"]["spec"]
     pod["volumes"][0] = {"name": "data", "nfs": {"server": "other.lan", "path": "/"}}
