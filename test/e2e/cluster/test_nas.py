@@ -65,11 +65,11 @@ echo 'server { root /srv/share; }' >/etc/nginx/sites-enabled/default
 systemctl --quiet enable --now smbd nginx; sync
 """
 ENABLE_NFS = """
-mkdir -p /srv/share; touch /srv/share/database /srv/share/lease; chmod 666 /srv/share/*
+mkdir -p /srv/share; touch /srv/share/database /srv/share/lease; chmod -R 777 /srv/share
 echo '/srv/share *(rw,insecure,no_subtree_check)' >/etc/exports
 systemctl --quiet enable --now nfs-server; sync
 """
-LIST_OPEN_FILES = "grep -hs 'type: open' /proc/fs/nfsd/clients/*/states || true"
+"""To open a file for writing, libnfs also demands write access to its directory."""
 ADD_TASK = """
 ln -sf /usr/share/zoneinfo/Asia/Kolkata /etc/localtime
 printf '%s\\n' '#!/bin/sh' 'date +%s >/srv/started; sleep 360; touch /srv/finished; sync' >/srv/nightly
@@ -375,7 +375,8 @@ def test_following_app_closes_its_file_over_nfs_before_the_power_off(
 ):
     def until_open():
         app.until_running()
-        cluster.until("the app has opened its file", lambda: "database" in nas.run(LIST_OPEN_FILES))
+        logs = ("logs", "deployment/follower", f"--namespace={NAMESPACE}")
+        cluster.until("the app has opened its file", lambda: "is open" in cluster.kubectl(*logs, check=False).stdout)
 
     add_nas(idleTimeout="1m")
     nas.run(SHORTEN_WINDOW + ENABLE_NFS)
