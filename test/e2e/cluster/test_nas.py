@@ -44,6 +44,7 @@ SHUTDOWN_JOBS = f"{JOBS}?labelSelector={names.LABEL_JOB_TYPE}%3D{names.JOB_TYPE_
 REPOSITORY = "/var/tmp/e2e-restic"
 SHORTEN_WINDOW = f"sed -i -e s/^MIN_WINDOW=120/MIN_WINDOW=40/ -e '/^LIMITS=/s/max-cpu 50/max-cpu 150/' {SCRIPT_PATH}"
 """On an emulated CPU, a check takes seconds. In a third of the window, its own load counts three times as much."""
+IGNORE_LOAD = "mkdir -p /etc/homelab-autoscaler; echo 'ignore-check counters' >>/etc/homelab-autoscaler/activity.conf"
 START_SERVERS = """
 mkdir -p /srv/share /srv/cold /run/e2e-mount
 truncate -s 20M /run/e2e-disk /srv/share/music; mkfs.ext4 -qE lazy_itable_init=0,lazy_journal_init=0 /run/e2e-disk
@@ -406,7 +407,7 @@ def test_cron_task_wakes_nas_and_runs_to_its_end(add_nas, nas, empty_pool, insta
 
     pool, boot_window = empty_pool, timedelta(seconds=Settings().boot_window())
     add_nas(idleTimeout="1m")
-    nas.run(SHORTEN_WINDOW)
+    nas.run(IGNORE_LOAD)  # The checks themselves load an emulated CPU, which could delay the power-off past the wake.
     installation.command("on", nas.name, "--wait")
     # The power-off must begin more than five minutes before the wake.
     due_at = (datetime.now(UTC) + boot_window + timedelta(minutes=12)).replace(second=0, microsecond=0)
