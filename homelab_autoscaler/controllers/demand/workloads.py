@@ -1,11 +1,12 @@
 """The watches of pods and their volumes, which run only for wake on demand, kept Nodes and standalone machines."""
 
 import threading
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from homelab_api.core import CoreNode, PersistentVolume, PersistentVolumeClaim
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.apps.app import APP_KINDS
+from homelab_autoscaler.apps.app import APP_KINDS, AppKey, app_of_pod
 from homelab_autoscaler.apps.following import Following
 from homelab_autoscaler.demand.cluster import POOL_KINDS, VIEW_KINDS, WORKLOAD_KINDS, ClusterView
 from homelab_autoscaler.demand.machine_needs import may_need_machine
@@ -61,6 +62,8 @@ class Workloads:
         self._watches: dict[type[KubeObject], _Watch] = {}
         self._users: dict[str, Sequence[type[KubeObject]]] = {}
         self._listed: tuple[float, dict[type[KubeObject], Sequence[Any]]] | None = None
+        self._deleted_apps: set[AppKey] = set()
+        """The apps that have pods, but that the API server did not have when it was asked."""
         self._subscribers: list[Callable[[KubeObject | None], None]] = []
 
     def subscribe(self, on_change: Callable[[KubeObject | None], None]) -> None:
@@ -120,7 +123,25 @@ class Workloads:
         kinds = {*VIEW_KINDS, *watches, *self._app_kinds}
         objects = {kind: (watches.get(kind) or self._cache.lister(kind)).list() for kind in kinds}
         # A watch that has just been discarded may have returned only some of its objects.
-        return ClusterView(objects) if all(watch.is_current for watch in watches.values()) else None
+        if not all(watch.is_current for watch in watches.values()):
+            return None
+        return self._with_new_apps(ClusterView(objects)) if self._app_kinds else ClusterView(objects)
+
+    def _with_new_apps(self, view: ClusterView) -> ClusterView:
+        """Add the apps whose pods have reached the cache first, so that a new follower's pods wake nothing."""
+        pods = (pod for pod in view.all(PodSummary) if may_need_machine(pod) or not pod.state.node_name)
+        owners = {key for pod in pods if not pod.deleting and (key := app_of_pod(pod))}
+        missing = owners - {app.key for kind in self._app_kinds for app in view.all(kind)}
+        deleted = self._deleted_apps & missing
+        for key in missing - deleted:
+            kind = next(kind for kind in self._app_kinds if kind.resource.kind == key.kind)
+            with suppress(ApiError):  # Its pods then count as ordinary pods, which is safe.
+                if found := self._client.list(kind, key.namespace, field_selector=f"metadata.name={key.name}").items:
+                    view = view.replacing({kind: [*view.all(kind), *found]})
+                else:
+                    deleted.add(key)
+        self._deleted_apps = deleted
+        return view
 
     def drivers_on(self, node_name: str) -> frozenset[str] | None:
         """Return the DRA drivers that publish devices of a node, or None if the ResourceSlices are not known."""

@@ -475,3 +475,16 @@ def test_idle_operator_writes_nothing_for_stopped_apps(cluster):
     seen = cluster.writes()[-1].revision
     cluster.run(900)
     assert [write.name for write in cluster.writes(seen) if write.name in {"m", "sonarr"}] == []
+
+
+def test_pods_that_the_operator_sees_before_their_app_wake_nothing(cluster):
+    cluster.add_standalone_machine(boot_seconds=10)
+    cluster.run(30)
+    cluster.operator.paused_kinds.add(DeploymentApp)
+    app = add_app(cluster)
+    cluster.run(30)
+    assert app.pods()
+
+    cluster.operator.paused_kinds.clear()
+    cluster.run(30)
+    assert (app.state, job_commands(cluster)) == ((0, "1"), [])
