@@ -31,10 +31,12 @@ _REPORTED_RESTARTS: Final = 3
 
 
 def still_requested(inputs: GuardInput) -> Delay | None:
-    """A machine that is wanted gets a new claim instead of a shutdown."""
-    if (request := find_next_request(inputs.request_input)) is None:
-        return None
-    return Delay(STILL_REQUESTED, describe_next_claim(inputs.request_input, request), inputs.retry_at)
+    """A machine that is wanted gets a new claim instead of a shutdown. Without a kubelet, it only stays on."""
+    if request := find_next_request(inputs.request_input):
+        return Delay(STILL_REQUESTED, describe_next_claim(inputs.request_input, request), inputs.retry_at)
+    if inputs.snapshot.boot.state is State.NO_KUBELET and inputs.request_input.counted:
+        return Delay(STILL_REQUESTED, "the machine is still requested, although its kubelet is down", inputs.retry_at)
+    return None
 
 
 def adopting(inputs: GuardInput) -> Delay | None:
@@ -95,7 +97,7 @@ def powered_on_by_owner(inputs: GuardInput) -> Delay | None:
 def silent(inputs: GuardInput) -> Delay | None:
     """A machine that does not respond may be in a firmware update, a disk check or another operating system."""
     snapshot = inputs.snapshot
-    if snapshot.is_running or snapshot.boot.state is State.NO_KUBELET:
+    if snapshot.responds:
         return None
     if snapshot.awaits_boot and snapshot.boot.startup is not None:
         message = "the machine is starting, so it is powered off only after its boot"

@@ -158,6 +158,11 @@ class SlotSnapshot(SlotObjects):
         inputs = self.decision_input()
         return inputs.counts_as_on or (self.node is not None and not inputs.off_confirmed)
 
+    @property
+    def responds(self) -> bool:
+        """Whether the machine is running, or its activity check answers although its kubelet has died."""
+        return self.is_running or self.boot.state is State.NO_KUBELET
+
     @cached_property
     def is_assumed_on(self) -> bool:
         """Whether the machine counts as on although it may have no heartbeat.

@@ -88,7 +88,7 @@ def power_test_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
 def retest_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
     """Keep a machine on whose startup settings have changed since its power test."""
     snapshot, claim = inputs.snapshot, inputs.snapshot.live_claim
-    if snapshot.awaits_retest and (snapshot.is_running or (claim and claim.status.ready_at)):
+    if snapshot.awaits_retest and (snapshot.responds or (claim and claim.status.ready_at)):
         end = f"until a test passes again. {power_test_advice(snapshot.slot)}"
         yield MachineRequest(POWER_TEST, "the startup settings have changed", wakes=False, end=end)
 
@@ -108,5 +108,5 @@ def manual_power_on_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
     """Keep a machine on for a while after an outside boot or `wake`. It counts whenever the machine responds."""
     snapshot = inputs.snapshot
     is_claimable = snapshot.live_claim or not snapshot.freeze  # A frozen pool keeps it on without changing its Node.
-    if snapshot.is_running and is_claimable and (until := kept_until(snapshot)):
+    if snapshot.responds and is_claimable and (until := kept_until(snapshot)):
         yield MachineRequest(MANUAL_POWER_ON, until=until, wakes=False)

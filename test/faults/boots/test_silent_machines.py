@@ -11,6 +11,7 @@ from virtual.people import (
     hang,
     log_in,
     notifications,
+    press_button,
     reboot,
     set_on,
     shown,
@@ -167,6 +168,35 @@ def test_node_whose_kubelet_has_died_is_shut_down_once_its_check_answers(cluster
     cluster.run(BOOT_WINDOW - 60)
     assert job_commands(cluster) == ["on"]
     wait_for_power(cluster, "off", 120)
+
+
+def test_node_whose_kubelet_dies_after_the_power_button_stays_on_for_keep_for(cluster):
+    cluster.apply_group(manualPowerOn={"keepFor": "40m"})
+    cluster.add_machine(slot=CHECK, boot_seconds=5)
+    cluster.run(90)
+    press_button(cluster)
+    cluster.run(30)
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.run(39 * 60)
+    assert job_commands(cluster) == []
+    wait_for_power(cluster, "off", 600)
+
+
+@pytest.mark.parametrize("is_repaired", [False, True])
+def test_adopted_node_whose_kubelet_dies_stays_on_until_it_is_released(cluster, is_repaired):
+    cluster.apply_group(adoptRunningMachines=True)
+    cluster.add_machine(slot=CHECK, on=True, boot_seconds=5)
+    cluster.run(90)
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.run(2 * BOOT_WINDOW)
+    assert (shown(cluster)[0], job_commands(cluster)) == ("Problem", [])
+    if is_repaired:
+        cluster.set_behaviour("m", kubelet_hung=False)
+        wait_for_status(cluster, "On", 120)
+        cluster.run(BOOT_WINDOW)
+        assert (cluster.node("m").spec.unschedulable, job_commands(cluster)) == (False, [])
+    run_cli(cluster, "auto m")
+    wait_for_power(cluster, "off", 600)
 
 
 def test_node_that_never_becomes_usable_stays_on_while_it_is_requested(cluster):
