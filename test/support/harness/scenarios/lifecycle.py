@@ -316,7 +316,7 @@ LIFECYCLE_SCENARIOS = (
         machine={"suspends": True},
         group={"nodeObjects": "Keep"},
         # As with the default settings, a killed manager's lock is cleared only after the previous sleep has settled.
-        settings={"lock_timeout": 40.0},
+        settings={"lock_timeout": 20.0, "power_off_wait": 15.0},
         wait_for_end=wait_until_asleep,
     ),
     Scenario(local_storage, before=boot, wait_for_end=wait_until_asleep),
