@@ -186,7 +186,6 @@ class VirtualCluster:
         self.plane = LocalControlPlane(options, self.time)
         self.reported: list[RecordedEvent] = []
         self.start_count = 0
-        self.last_start: datetime | None = None
         self._changed: asyncio.Event | None = None
         self._tasks: list[asyncio.Task[None]] = []
         self.operator: VirtualOperator | None = None
@@ -257,7 +256,6 @@ class VirtualCluster:
         """Start the operator with empty caches. `vacant_since` is the time since which the Lease had no holder."""
         assert self.operator is None, "the operator is already running"
         self.start_count += 1
-        self.last_start = self.time.now()
         clock = ServerClock(self.clock)
         client = self._client(_OPERATOR, clock)
         leadership = FakeLeadership(f"manager-{self.start_count}", self.start_count, self.time.now(), vacant_since)

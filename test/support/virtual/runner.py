@@ -126,7 +126,6 @@ class FaultyCluster(VirtualCluster):
             probes=self.prober.results,
             connections=self.connections,
             logs=[event.message for event in self.reported],
-            last_start=self.last_start,
             **details,
         )
 

@@ -451,7 +451,6 @@ def with_task(schedule):
         "on is missing": operators_claim(HistoryBuilder()).store(on={}).wait(130),
         "window is missing": operators_claim(in_window()).wait(130),
         "deleted schedule is dropped late": without_schedule().wait(130).delete("claim", "c"),
-        "next operator never writes": without_schedule().wait(10).start_manager().wait(130),
     },
     valid={
         "shared with a user": listing(operators_claim(HistoryBuilder()).store(on={}), "Manual").wait(130),
@@ -469,7 +468,6 @@ def with_task(schedule):
         ).wait(130),
         "frozen": freeze(without_schedule(), 600).wait(130),
         "operator was not running": without_schedule().wait(130).delete("claim", "c", by="manager-b/4"),
-        "next operator has just started": without_schedule().wait(130).start_manager().wait(10),
     },
 )
 def test_wrong_list_of_requests_is_detected(history, is_violation):

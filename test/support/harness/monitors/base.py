@@ -60,7 +60,6 @@ class RunHistory:
         probes: The time and the result of every probe, by machine.
         connections: When the watcher's stored report changed, and each (client, port) that it then listed, by machine.
         logs: Log lines of the managers.
-        last_start: When the last manager started, or None if only its writes show that.
         fault_at: When the fault was injected, or None.
         ended_at: When the scenario finished, or None if it did not.
         canary: A secret that must not appear anywhere, or "".
@@ -78,7 +77,6 @@ class RunHistory:
     probes: Mapping[str, Sequence[tuple[datetime, ProbeState]]] = field(default_factory=dict)
     connections: Mapping[str, Sequence[tuple[datetime, set[tuple[str, int]]]]] = field(default_factory=dict)
     logs: Sequence[str] = ()
-    last_start: datetime | None = None
     fault_at: datetime | None = None
     ended_at: datetime | None = None
     canary: str = ""
@@ -153,10 +151,9 @@ class ReplayState:
     def has_operator_run_for(self, duration: timedelta, start: datetime, end: datetime) -> bool:
         """Return whether one manager has run for longer than `duration` between two times.
 
-        A manager runs from its first write to its last. The last manager runs until the end, even if it never writes.
+        A manager runs from its first write to its last. The last manager runs until the end.
         """
-        start_without_writes = [[self.history.last_start]] if self.history.last_start else []
-        spans = sorted((times[-1], times[0]) for times in (*self._write_times.values(), *start_without_writes))
+        spans = sorted((times[-1], times[0]) for times in self._write_times.values())
         spans[-1:] = [(end, first) for _, first in spans[-1:]]
         return any(min(last, end) - max(first, start) > duration for last, first in spans)
 

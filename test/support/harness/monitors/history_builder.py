@@ -43,7 +43,6 @@ class HistoryBuilder:
         self.probes: list[tuple[datetime, ProbeState]] = []
         self.connections: list[tuple[datetime, set[tuple[str, int]]]] = []
         self.logs: list[str] = []
-        self.last_start: datetime | None = None
         self.fault_at: datetime | None = None
         self._objects: dict[tuple[str, str], JsonObject] = {}
         self._versions = itertools.count(1)
@@ -183,11 +182,6 @@ class HistoryBuilder:
         self.on_battery.append((self.now, True))
         return self
 
-    def start_manager(self) -> HistoryBuilder:
-        """Record that a manager replaces the earlier one now."""
-        self.last_start = self.now
-        return self
-
     def fault(self) -> HistoryBuilder:
         """Record that the fault is injected now."""
         self.fault_at = self.now
@@ -208,7 +202,6 @@ class HistoryBuilder:
             probes={"m": self.probes},
             connections={"m": self.connections},
             logs=self.logs,
-            last_start=self.last_start,
             fault_at=self.fault_at,
             ended_at=ended_at,
             canary=canary,
