@@ -32,6 +32,7 @@ from homelab_autoscaler.runtime import (
 from homelab_autoscaler.slot.connection_record import ConnectionRecord
 from homelab_autoscaler.slot.following_apps import FollowingApps
 from homelab_autoscaler.slot.machine_addresses import hosts_of_node
+from homelab_autoscaler.timetable.tasks import tasks_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -98,7 +99,7 @@ class ConnectionReconciler:
             record = next_record(
                 record, target, report, snapshot.boot, boot_window=window, now=snapshot.now, app_nodes=app_nodes
             )
-            record = after_use(record) if snapshot.activity.recently_used else record
+            record = after_use(record) if _may_be_used_by_waker(snapshot, record) else record
         if report is not None:
             self._update_slot(slot, record, conditions.reported(target, report, node))
         elif self._reports.is_empty:
@@ -151,6 +152,14 @@ class ConnectionReconciler:
 
     def _cached_config_map(self, name: str) -> ConfigMap | None:
         return self._deps.cached.lister(ConfigMap, namespace=names.WATCHER_NAMESPACE).get(name, names.WATCHER_NAMESPACE)
+
+
+def _may_be_used_by_waker(snapshot: SlotSnapshot, record: ConnectionRecord) -> bool:
+    """Return whether the machine is in use, and none of its own tasks has been due since a connection woke it."""
+    if record.request is None or not snapshot.activity.recently_used:
+        return False
+    tasks, woken_at = tasks_of(snapshot.slot), record.request.at
+    return all(task.next_run(woken_at) > snapshot.now for task in (*tasks.waking, *tasks.frequent))
 
 
 def setup(manager: Manager, deps: ControllerDependencies) -> None:

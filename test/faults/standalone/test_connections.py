@@ -15,6 +15,7 @@ from homelab_api.conditions import find_condition
 from homelab_api.core import ConfigMap, CoreNode
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.connections.messages import REPORTS, TARGETS
+from homelab_autoscaler.power.timetable import Task, Timetable
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.connection_record import ConnectionRecord
@@ -157,6 +158,27 @@ def test_clients_take_turns_after_power_offs_only_if_they_use_the_machine(cluste
     watcher.connect(client=TV)
     cluster.run(180)
     assert job_commands(cluster).count("on") == (4 if has_use else 3)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(("hours", "wakes"), [("9", 2), ("9,21", 2), ("21", 3)])
+def test_use_gives_a_client_a_second_wake_unless_a_task_was_due(cluster, watcher, hours, wakes):
+    cluster.apply_group(wakeOnDemand={"idleTimeout": "1m"})
+    cluster.scripts.timetables["m"] = Timetable(tasks=(Task("backup", f"30 {hours} * * *"),))
+    watcher.add_machine(boot_seconds=20)
+    set_on(cluster, "--for 1m")
+    watcher.wait_until_holding()
+    cluster.apply_group(wakeOnDemand={"idleTimeout": "30m"})  # The check first answers after 09:30.
+    watcher.connect()
+    wait_for_power(cluster, "up", 300)
+    log_in(cluster)
+    cluster.run(3600)
+    log_out(cluster)
+    wait_for_power(cluster, "off", 1200)
+    watcher.wait_until_holding()
+    watcher.connect()
+    cluster.run(180)
+    assert job_commands(cluster).count("on") == wakes
 
 
 @pytest.mark.exhaustive
