@@ -44,7 +44,6 @@ SHUTDOWN_JOBS = f"{JOBS}?labelSelector={names.LABEL_JOB_TYPE}%3D{names.JOB_TYPE_
 REPOSITORY = "/var/tmp/e2e-restic"
 SHORTEN_WINDOW = f"sed -i -e s/^MIN_WINDOW=120/MIN_WINDOW=40/ -e '/^LIMITS=/s/max-cpu 50/max-cpu 150/' {SCRIPT_PATH}"
 """On an emulated CPU, a check takes seconds. In a third of the window, its own load counts three times as much."""
-IGNORE_LOAD = "mkdir -p /etc/homelab-autoscaler; echo 'ignore-check counters' >>/etc/homelab-autoscaler/activity.conf"
 START_SERVERS = """
 mkdir -p /srv/share /srv/cold /run/e2e-mount
 truncate -s 20M /run/e2e-disk /srv/share/music; mkfs.ext4 -qE lazy_itable_init=0,lazy_journal_init=0 /run/e2e-disk
@@ -127,7 +126,9 @@ def address(empty_pool, installation, cluster, nas):
     nas.power.switch(nas.name, "on")
     restore = (
         "rm -f /var/spool/cron/crontabs/root; ln -sf /usr/share/zoneinfo/Etc/UTC /etc/localtime; "
-        "systemctl --quiet disable --now nfs-server smbd nginx cron && systemctl enable --now kubelet && sync"
+        "systemctl --quiet disable --now nfs-server smbd nginx cron && "
+        "systemctl stop nfsdcld && "  # Without its server, it can log errors in a loop, which keeps the next NAS on.
+        "systemctl enable --now kubelet && sync"
     )
     enable = [*shlex.split(nas.exec_command), "-nq", nas.name, restore]
     cluster.until("the kubelet is enabled", lambda: subprocess.call(enable) == 0)
@@ -217,7 +218,17 @@ def wait_for_use(pool, nas, reason):
 
 
 def wait_until_off(pool, nas):
-    nas.cluster.until("the NAS is off", lambda: pool.phase(nas) == "off" and qemu_state() == "shutdown")
+    """Wait for the power-off, and print each answer of the check, so that a failure shows what kept the NAS on."""
+    reported = {""}
+
+    def is_off():
+        check = last_check(pool, nas)
+        if check.job_uid not in reported:
+            reported.add(check.job_uid)
+            report(f"{check.answered_at:%X} {check.answer}: {check.message}")
+        return pool.phase(nas) == "off" and qemu_state() == "shutdown"
+
+    nas.cluster.until("the NAS is off", is_off)
 
 
 def test_nas_wakes_for_a_backup_and_stays_on_during_a_copy(
@@ -407,7 +418,7 @@ def test_cron_task_wakes_nas_and_runs_to_its_end(add_nas, nas, empty_pool, insta
 
     pool, boot_window = empty_pool, timedelta(seconds=Settings().boot_window())
     add_nas(idleTimeout="1m")
-    nas.run(IGNORE_LOAD)  # The checks themselves load an emulated CPU, which could delay the power-off past the wake.
+    nas.run(SHORTEN_WINDOW)
     installation.command("on", nas.name, "--wait")
     # The power-off must begin more than five minutes before the wake.
     due_at = (datetime.now(UTC) + boot_window + timedelta(minutes=12)).replace(second=0, microsecond=0)
