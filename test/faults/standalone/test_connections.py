@@ -6,13 +6,14 @@ import pytest
 from virtual.cli import run_cli
 from virtual.cluster import NAMESPACE
 from virtual.connections import ADDRESS, TV, connection_slot_spec
+from virtual.pending_pods import create_pending_pod
 from virtual.people import log_in, log_out, notifications, press_button, set_on, shown, shut_down, wait_for_power
 from virtual.queries import job_commands
 from virtual.ups import LOW_BATTERY, UPS_SPEC
 
 from homelab_api import names
 from homelab_api.conditions import find_condition
-from homelab_api.core import ConfigMap, CoreNode
+from homelab_api.core import ConfigMap, CoreNode, Pod
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.connections.messages import REPORTS, TARGETS
 from homelab_autoscaler.power.timetable import Task, Timetable
@@ -66,6 +67,26 @@ def test_use_keeps_the_machine_on_after_a_connection(cluster, watcher):
     cluster.run(1800)
     assert job_commands(cluster) == ["on"]
     log_out(cluster)
+    wait_for_power(cluster, "off", 900)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("silent_seconds", [0, 900])
+def test_mount_of_a_pod_keeps_the_machine_on_in_a_pool_without_wake_on_demand(cluster, watcher, silent_seconds):
+    cluster.apply_group(wakeOnDemand=None)
+    cluster.add_machine("base", create_slot=False, boot_seconds=1)
+    cluster.press_power_button("base")
+    watcher.add_sleeping_machine()
+    volume = {"name": "data", "nfs": {"server": ADDRESS, "path": "/data"}}
+    create_pending_pod(cluster.client, "backup", nodeName="node-base", volumes=[volume])
+    watcher.connect()
+    cluster.run(60)
+    cluster.prober.silent.add("m")
+    cluster.run(silent_seconds)
+    cluster.prober.silent.clear()
+    cluster.run(1800)
+    assert job_commands(cluster) == ["on"]
+    cluster.client.delete(Pod, "backup", NAMESPACE, grace_period=0)
     wait_for_power(cluster, "off", 900)
 
 
