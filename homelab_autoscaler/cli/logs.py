@@ -26,7 +26,12 @@ def configure_logs(level: LogLevel = LogLevel.INFO) -> None:
     renderers: list[structlog.types.Processor]
     if sys.stderr.isatty():
         timestamper = structlog.processors.TimeStamper(fmt="%H:%M:%S.%f", utc=False, key="time")
-        renderers = [structlog.dev.ConsoleRenderer(colors=True, exception_formatter=structlog.dev.plain_traceback)]
+        # Values can come from users and devices. `repr` escapes their control characters.
+        renderers = [
+            structlog.dev.ConsoleRenderer(
+                colors=True, repr_native_str=True, exception_formatter=structlog.dev.plain_traceback
+            )
+        ]
     else:
         timestamper = structlog.processors.TimeStamper(fmt="iso", utc=True, key="time")
         renderers = [structlog.processors.format_exc_info, structlog.processors.JSONRenderer()]

@@ -115,9 +115,16 @@ def render_request(notification: Notification, body_format: NotificationFormat) 
         headers = {"Content-Type": "text/plain; charset=utf-8", "Title": notification.title, "Tags": "warning"}
         return headers, notification.message.encode()
     if body_format is NotificationFormat.SLACK:
-        # Messages can quote text from devices and machine owners. Escape it so that `<!channel>` does not become a
-        # mention.
-        body = {"text": html.escape(f"*{notification.title}*\n{notification.message}", quote=False)}
+        body = {"text": f"*{notification.title}*\n{_as_code_block(notification.message)}"}
     else:
         body = {"apiVersion": "v1", **asdict(notification), "at": format_time(notification.at)}
     return {"Content-Type": "application/json"}, orjson.dumps(body)
+
+
+def _as_code_block(message: str) -> str:
+    """Return a message in which Slack, and the chat servers that accept its format, find no markup or mention.
+
+    Messages quote text from users and devices. Mattermost ignores Slack's option to turn formatting off.
+    """
+    inert = message.replace("`", "'").replace("@", "\N{FULLWIDTH COMMERCIAL AT}")
+    return f"```\n{html.escape(inert, quote=False)}\n```"

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Literal, Protocol
 
 import structlog
 
+from homelab_api.conditions import sanitize_message
 from homelab_autoscaler.runtime.errors import (
     ApiError,
     InternalServerError,
@@ -30,7 +31,6 @@ QUEUE_SIZE = 1000
 MAX_ATTEMPTS = 12
 RETRY_INTERVAL = 10.0
 """Seconds between attempts to write an event."""
-MESSAGE_LIMIT = 1024
 DEDUPE_WINDOW = 120.0
 DEDUPE_BY_REASON: tuple[str, ...] = ()
 """Pass this as `dedupe` to record one event per object, type and reason in each window, whatever its message."""
@@ -110,7 +110,7 @@ class EventRecorder:
             obj: The object. Events for cluster-scoped objects are stored in the `default` namespace.
             type_: Normal, or Warning if the event needs attention.
             reason: A machine-readable reason in CamelCase.
-            message: A human-readable message. It is truncated to 1,024 characters.
+            message: A human-readable message. It becomes one printable line of at most 1,024 characters.
             dedupe: Extra values for the deduplication key, besides the object, type and reason. The event is dropped
                 if one with the same key was recorded within `dedupe_window`. `DEDUPE_BY_REASON` adds no values. None
                 disables deduplication.
@@ -126,7 +126,7 @@ class EventRecorder:
             uid=obj.uid or None,
             resource_version=obj.metadata.resource_version or None,
         )
-        event = RecordedEvent(reference, type_, reason, message[:MESSAGE_LIMIT], self._clock.now(), once)
+        event = RecordedEvent(reference, type_, reason, sanitize_message(message), self._clock.now(), once)
         with self._condition:
             if self._closed:
                 return

@@ -97,10 +97,22 @@ def test_payload_formats_match_docs(receiver):
     )
     ntfy = send_one(receiver, receiver.url.replace("//", "//me:p%40ss@"), NotificationFormat.NTFY, "früh\r\nX: y")
     assert ntfy.headers["Title"] == documented["title"]
-    assert ntfy.body.decode() == "früh\r\nX: y"
+    assert ntfy.body.decode() == "früh  X: y"
     assert ntfy.headers["Authorization"] == "Basic bWU6cEBzcw=="
-    slack = send_one(receiver, receiver.url, NotificationFormat.SLACK, "<!channel>")
-    assert json.loads(slack.body) == {"text": f"*{documented['title']}*\n&lt;!channel&gt;"}
+    slack = send_one(receiver, receiver.url, NotificationFormat.SLACK, documented["message"])
+    assert json.loads(slack.body) == {"text": f"*{documented['title']}*\n```\n{documented['message']}\n```"}
+
+
+@pytest.mark.parametrize("payload_format", NotificationFormat)
+def test_control_characters_do_not_reach_the_receiver(receiver, payload_format):
+    body = send_one(receiver, receiver.url, payload_format, "a\x1bb\nc\u202ed\x9be\ud800f").body
+    assert b"a b c d e f" in body
+
+
+def test_chat_message_has_no_mention_and_cannot_leave_its_code_block(receiver):
+    slack = send_one(receiver, receiver.url, NotificationFormat.SLACK, "<!channel> @here\n``` [a](b)")
+    lines = json.loads(slack.body)["text"].splitlines()
+    assert lines[1:] == ["```", "&lt;!channel&gt; \N{FULLWIDTH COMMERCIAL AT}here ''' [a](b)", "```"]
 
 
 def test_burst_sends_ten_notifications_then_summary(receiver):
