@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.util.local_time import format_local
 from homelab_autoscaler.util.time_zones import format_in_zone
+from homelab_autoscaler.util.user_names import display_name
 
 if TYPE_CHECKING:
     from datetime import datetime, tzinfo
@@ -38,9 +39,10 @@ class Actor:
 
     def with_name(self, reason: str) -> str:
         """Return a reason with the actor's name appended, such as `video editing (by alice)`."""
-        if not self.name:
+        name = display_name(self.recorded_name)
+        if not name:
             return reason
-        return f"{reason} (by {self.recorded_name})" if reason else f"by {self.recorded_name}"
+        return f"{reason} (by {name})" if reason else f"by {name}"
 
     def format_time(self, timestamp: datetime) -> str:
         """Format a time like `Wed 04 Mar 18:00 CET`, or as RFC 3339 if the actor has a `zone`."""

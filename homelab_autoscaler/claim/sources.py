@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import Call, ClaimCondition, Reason
+from homelab_autoscaler.util.user_names import display_name
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
@@ -33,7 +34,7 @@ class Source:
 
     def describe(self, name: str | None) -> str:
         """Return who requests a machine, given the name of a user, pod or machine. A user's name is not verified."""
-        name = sanitize_message(name or "", _MAX_NAME_LENGTH)
+        name = sanitize_message(display_name(name or ""), _MAX_NAME_LENGTH)
         if not name or name == AUTOSCALER_NAME:
             return self.description
         requester = MANUAL if self is AUTOSCALER else self  # A user can apply a claim with its call.

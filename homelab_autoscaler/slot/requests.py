@@ -14,6 +14,7 @@ from homelab_api import names
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import KubeObject, format_time
 from homelab_autoscaler.slot.record import Flag, Name, RecordWithDefaults, Text, Time
+from homelab_autoscaler.util.user_names import display_name
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -52,7 +53,7 @@ class UserRequest:
         return self.until is not None and now >= self.until
 
     def _describe(self, mode: Mode, format_end: Callable[[datetime], str]) -> str:
-        name = sanitize_message(self.by, _MAX_NAME_LENGTH) or "a user"
+        name = sanitize_message(display_name(self.by), _MAX_NAME_LENGTH) or "a user"
         return f"set to {mode} by {name} until {format_end(self.until) if self.until else 'further notice'}"
 
 

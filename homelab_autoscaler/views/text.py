@@ -44,10 +44,10 @@ class CommandBuilder:
         return self.kubectl(verb, obj.resource.group_resource, obj.name, "-n", obj.namespace, *arguments)
 
 
-def sentence(text: str) -> str:
-    """Return a message as a sentence. A name or field at its start, such as `spec.power`, keeps its case."""
+def sentence(text: str, *names: str | None) -> str:
+    """Return a message as a sentence. A field at its start, such as `spec.power`, keeps its case, as do `names`."""
     first_word, space, rest = text.removesuffix(".").partition(" ")
-    if first_word.isalpha() and first_word.islower():
+    if first_word.isalpha() and first_word.islower() and first_word not in names:
         first_word = first_word.capitalize()
     return text and f"{first_word}{space}{rest}."
 

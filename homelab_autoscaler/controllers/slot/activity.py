@@ -13,12 +13,11 @@ from homelab_autoscaler.lifecycle.jobs.client import has_check_container, job_ti
 from homelab_autoscaler.lifecycle.jobs.command import PROBE_TIMEOUT_SECONDS, build_activity_check_command, has_counters
 from homelab_autoscaler.lifecycle.rules import activity, holds, responder, silence
 from homelab_autoscaler.lifecycle.step import CONTINUE, StepResult
-from homelab_autoscaler.power.result import USE_ANSWERS, Activity, PowerResult
+from homelab_autoscaler.power.result import PowerResult
 from homelab_autoscaler.runtime import ConflictError, patch_metadata
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.boot.record import State
 from homelab_autoscaler.slot.following_apps import FollowingApps
-from homelab_autoscaler.slot.power_test import is_under_test
 from homelab_autoscaler.slot.timetable_record import TimetableRecord
 from homelab_autoscaler.timetable.requests import recent_run
 
@@ -32,8 +31,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
 
 _WAIT_REASONS: Final = frozenset({activity.CHECKING.reason, activity.IN_USE, activity.UNKNOWN})
-_SHORT_INTERVAL_SECONDS: Final = 60
-_URGENT_INTERVAL_SECONDS: Final = 20
 _TIMETABLE_INTERVAL: Final = timedelta(hours=1)
 """Each login can restart a machine's own sleep timer, so this is longer than such timers usually are."""
 _JOB_LIMIT: Final = timedelta(seconds=2 * PROBE_TIMEOUT_SECONDS)
@@ -62,7 +59,7 @@ def _next_question_at(snapshot: SlotSnapshot, settings: Settings) -> datetime | 
     if snapshot.slot.spec.activity_check is None or (claim is not None and claim.is_starting_up):
         return None
     if reclaim is not None and reclaim.spec.source is ReclaimSource.POWER_BUTTON and snapshot.is_running:
-        return _next_check_at(snapshot, settings)
+        return activity.next_check_at(snapshot, settings)
     return None if snapshot.is_assumed_on and not claim else silence.check_question_at(snapshot, settings)
 
 
@@ -109,7 +106,7 @@ def _advance(
         kept = ActivityRecord() if _is_claimed_in_new_boot(snapshot) else record.without_answer()
         _store(deps, snapshot, replace(kept, baseline_at=record.baseline_at if baseline_interval else None))
         return _take_baseline(deps, snapshot, baseline_interval) if baseline_interval else None
-    ask_at = snapshot.now if wait in (None, activity.CHECKING) else _next_check_at(snapshot, deps.settings)
+    ask_at = snapshot.now if wait in (None, activity.CHECKING) else activity.next_check_at(snapshot, deps.settings)
     return _ask(deps, snapshot, ask_at)
 
 
@@ -136,18 +133,6 @@ def find_check_job(deps: ControllerDependencies, slot: Node) -> Job | None:
 
 def _job_name(slot: Node) -> str:
     return job_name(slot.name, "activity", slot.uid)  # The fixed name allows only one check at a time.
-
-
-def _next_check_at(snapshot: SlotSnapshot, settings: Settings) -> datetime:
-    record, seconds = snapshot.activity, activity.check_interval(snapshot.slot, settings)
-    if record.answer is Activity.MEASURING:
-        seconds = min(seconds, activity.MEASURING_TIME.total_seconds())
-    # Without a kubelet, only the check shows that the user has shut the machine down, and a wake waits for that.
-    if is_under_test(snapshot.slot) or (record.heartbeat_lost and record.answer in USE_ANSWERS):
-        seconds = min(seconds, _SHORT_INTERVAL_SECONDS)
-    if snapshot.is_shed:  # The machine runs on battery.
-        seconds = min(seconds, _URGENT_INTERVAL_SECONDS)
-    return record.answered_at + timedelta(seconds=seconds) if record.answered_at else snapshot.now
 
 
 def _create_job(deps: ControllerDependencies, snapshot: SlotSnapshot) -> datetime:

@@ -24,7 +24,7 @@ from homelab_autoscaler.power.activity import MEASURING_TEXT
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import FAILED_ANSWERS, USE_ANSWERS, Activity
 from homelab_autoscaler.slot.activity_record import ActivityRecord
-from homelab_autoscaler.slot.power_test import find_active_test
+from homelab_autoscaler.slot.power_test import find_active_test, is_under_test
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -49,6 +49,8 @@ MEASURING_TIME: Final = timedelta(minutes=2)
 """`MIN_WINDOW` of the check's script."""
 SAMPLE_INTERVAL: Final = timedelta(minutes=5)
 """Well below `MAX_WINDOW` of the check's script, so that each check finds a baseline for its counters."""
+_SHORT_INTERVAL_SECONDS: Final = 60
+_URGENT_INTERVAL_SECONDS: Final = 20
 
 
 def find_wait(
@@ -135,6 +137,19 @@ def record_with_answer(snapshot: SlotSnapshot, job: Job, result: PowerResult, se
 def check_interval(slot: Node, settings: Settings) -> float:
     """Return the seconds between two checks of a machine that is in use."""
     return min(settings.activity_interval, SAMPLE_INTERVAL.total_seconds() if has_counters(slot) else math.inf)
+
+
+def next_check_at(snapshot: SlotSnapshot, settings: Settings) -> datetime:
+    """Return when the check runs again while a power-off waits for an idle answer."""
+    record, seconds = snapshot.activity, check_interval(snapshot.slot, settings)
+    if record.answer is Activity.MEASURING:
+        seconds = min(seconds, MEASURING_TIME.total_seconds())
+    # Without a kubelet, only the check shows that the user has shut the machine down, and a wake waits for that.
+    if is_under_test(snapshot.slot) or (record.heartbeat_lost and record.answer in USE_ANSWERS):
+        seconds = min(seconds, _SHORT_INTERVAL_SECONDS)
+    if snapshot.is_shed:  # The machine runs on battery.
+        seconds = min(seconds, _URGENT_INTERVAL_SECONDS)
+    return record.answered_at + timedelta(seconds=seconds) if record.answered_at else snapshot.now
 
 
 def current_check(snapshot: SlotSnapshot) -> CheckRequest | None:
