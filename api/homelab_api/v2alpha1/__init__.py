@@ -1,4 +1,4 @@
-"""infra.homecluster.dev/v2alpha1: the kinds Group (pool), Node (slot), NodeClaim and NodeReclaim.
+"""infra.homecluster.dev/v2alpha1: the kinds Group (pool), Node (slot), NodeClaim, NodeReclaim and NodeHistory.
 
 Start reading with the modules `node` and `nodeclaim`. The terms are defined in docs/reference/glossary.md.
 """
@@ -23,6 +23,7 @@ from homelab_api.v2alpha1.enums import (
     SlotPhase,
 )
 from homelab_api.v2alpha1.group import Drain, Group, GroupSpec, GroupStatus, NodeTemplate, OnDrainTimeout
+from homelab_api.v2alpha1.history import NodeHistory
 from homelab_api.v2alpha1.maintenance import Maintenance
 from homelab_api.v2alpha1.node import (
     Circuit,
@@ -75,6 +76,7 @@ __all__ = [
     "NodeClaimRequest",
     "NodeClaimSpec",
     "NodeClaimStatus",
+    "NodeHistory",
     "NodeObjects",
     "NodeReclaim",
     "NodeReclaimSpec",
