@@ -4,6 +4,7 @@ from enum import Enum, IntEnum, StrEnum
 from typing import TYPE_CHECKING, Final, Self
 
 from homelab_api.meta import Condition
+from homelab_api.plain_text import printable
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -39,7 +40,7 @@ def sanitize_message(text: str, limit: int = MAX_MESSAGE_LENGTH) -> str:
     Text from nodes and users can have any length and content. An overlong message would make the API server reject the
     whole status update, and control characters would end up in the user's terminal.
     """
-    line = "".join(character if character.isprintable() else " " for character in text[: limit + 1])
+    line = printable(text[: limit + 1])
     return line if len(line) <= limit else f"{line[: limit - 1]}…"
 
 

@@ -1,6 +1,7 @@
 """Hands a machine to its owner, and returns it to its pool."""
 
 from homelab_api import names
+from homelab_api.conditions import sanitize_message
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine, enabled_patch
 from homelab_api.meta import ObjectMeta
@@ -59,7 +60,7 @@ def _reclaim_slot(client: Client, slot: Node, reason: str) -> None:
         client.create(NodeReclaim(metadata=ObjectMeta(name=name, namespace=slot.namespace), spec=spec))
     except AlreadyExistsError:
         existing = client.get(NodeReclaim, name, slot.namespace)
-        existing_reason = f" ({existing.spec.reason})" if existing.spec.reason else ""
+        existing_reason = f" ({sanitize_message(existing.spec.reason)})" if existing.spec.reason else ""
         raise ActionError(f"{name} is already reclaimed{existing_reason}") from None
 
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from homelab_api import names
 from homelab_api.conditions import sanitize_message
 from homelab_api.core import Pod
+from homelab_api.plain_text import printable
 from homelab_autoscaler.cli.power_probe import probe_in_all_namespaces
 from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
 from homelab_autoscaler.lifecycle.probes import DEBUG_PROBE_PREFIX, MAC_PROBE_PREFIX
@@ -68,5 +69,5 @@ def _read_transcript(client: Client, slot: Node, result: ProbeResult) -> ProbeTr
     except ApiError as error:
         return ProbeTranscript(problem=f"no transcript for {slot.name}: {sanitize_message(str(error))}")
     # The log comes from a kubelet, so it may contain escape sequences for the user's terminal.
-    lines = [f"Transcript of {slot.name}", *(sanitize_message(line, len(line)) for line in log.splitlines())]
+    lines = [f"Transcript of {slot.name}", *map(printable, log.splitlines())]
     return ProbeTranscript("".join(f"{line}\n" for line in lines))

@@ -7,6 +7,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import Final
 
+from homelab_api.plain_text import printable
 from homelab_autoscaler.util.local_time import TIMESTAMP_OR_CODE, format_local
 
 PROGRAM: Final = "homelab-autoscaler"
@@ -30,8 +31,12 @@ def as_invoked(text: str) -> str:
 
 
 def for_terminal(message: str) -> str:
-    """Return a message with `as_invoked` applied and its times in local time. Do not use it for JSON or YAML."""
-    return as_invoked(TIMESTAMP_OR_CODE.sub(_localize, message))
+    """Return a message as printable lines, with `as_invoked` applied and its times in local time.
+
+    Do not use it for JSON or YAML.
+    """
+    text = "\n".join(map(printable, message.split("\n")))
+    return as_invoked(TIMESTAMP_OR_CODE.sub(_localize, text))
 
 
 def _localize(match: re.Match[str]) -> str:

@@ -24,7 +24,7 @@ from contextlib import suppress
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.conditions import new_condition
+from homelab_api.conditions import new_condition, sanitize_message
 from homelab_api.fivespot.v1beta1 import (
     ANNOTATION_RECLAIM_DISABLED,
     ANNOTATION_RECLAIM_DISABLED_FIELD,
@@ -157,7 +157,7 @@ def slot_reclaim_status(
     return ReclaimStatus(
         node_name=node_name,
         node_uid=node_uid,
-        reason=reclaim.spec.reason,
+        reason=sanitize_message(reclaim.spec.reason),
         requested_at=requested_at,
         handled_at=now,
         returns=_recent_return_count(machine, now),

@@ -99,7 +99,7 @@ def build_schedule_status(snapshot: ScheduleSnapshot, result: BackendResult) -> 
     refs, reclaim = result.refs or observed.refs, result.reclaim or machine.status.reclaim
     status = ScheduledMachineStatus(
         phase=phase,
-        message=message,
+        message=sanitize_message(message),
         ready=phase is MachinePhase.ACTIVE,
         in_schedule=schedule.in_window,
         next_activation=schedule.opens_at if schedule.in_effect else None,

@@ -4,6 +4,7 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
+from homelab_api.conditions import sanitize_message
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import MachineCondition, ScheduledMachine
 from homelab_api.v2alpha1 import Group, GroupCondition, NodeClaim, NodeReclaim, ReclaimPhase, ReclaimSource, SlotPhase
@@ -156,8 +157,9 @@ def _reclaim_reports(snapshot: PoolSnapshot) -> Iterator[ReclaimReport]:
     for reclaim in snapshot.reclaims:
         spec = reclaim.spec
         since = spec.requested_at or reclaim.metadata.creation_timestamp
+        reason = sanitize_message(spec.reason)
         yield ReclaimReport(
-            reclaim.namespace, reclaim.name, reclaim.slot_name, reclaim.status.phase, spec.source, spec.reason, since
+            reclaim.namespace, reclaim.name, reclaim.slot_name, reclaim.status.phase, spec.source, reason, since
         )
     for schedule in snapshot.schedules:
         reclaim_status = schedule.status.reclaim

@@ -13,6 +13,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, override
 
+from homelab_api.plain_text import printable
 from homelab_autoscaler.cli.program import as_invoked, program_name
 
 if TYPE_CHECKING:
@@ -182,7 +183,7 @@ def _describe_process(process: Process) -> str:
 
 
 def _print_line(text: str) -> None:
-    print(text, flush=True)  # noqa: T201 - CLI output
+    print(printable(text), flush=True)  # noqa: T201 - CLI output
 
 
 def _usage_error(text: str) -> int:
