@@ -114,7 +114,7 @@ def slot_energy(
         first_day = today - timedelta(days=period - 1)
         first_iso_date = first_day.isoformat()
         recorded_days = [tally for iso_date, tally in tallies_by_iso_date.items() if iso_date >= first_iso_date]
-        figures[period] = _tally_figures(
+        figures[period] = tally_figures(
             sum_tallies([*recorded_days, open_interval.tally(start_of_day(first_day, zone))]),
             tariff,
             has_estimate=has_estimate,
@@ -130,7 +130,7 @@ def sum_energy(machines: Sequence[EnergyUsage], periods: Iterable[EnergyPeriod] 
     """Add up the energy use of several machines. Each of them must have figures for all `periods`."""
     zones = {machine.time_zone for machine in machines}
     return EnergyUsage(
-        periods={period: _sum_figures([machine.periods[period] for machine in machines]) for period in periods},
+        periods={period: sum_figures([machine.periods[period] for machine in machines]) for period in periods},
         time_zone=zones.pop() if len(zones) == 1 else None,
         since=min((machine.since for machine in machines if machine.since), default=None),
         watts_now=_sum_known(machine.watts_now for machine in machines),
@@ -180,7 +180,7 @@ def _watts_now(slot: Node, record: EnergyRecord) -> int | None:
     return estimated_watts(slot, state).used
 
 
-def _tally_figures(tally: EnergyTotals, tariff: Tariff, *, has_estimate: bool) -> Figures:
+def tally_figures(tally: EnergyTotals, tariff: Tariff, *, has_estimate: bool) -> Figures:
     """Convert a tally to figures. `has_estimate` tells whether the slot has estimated watts."""
     has_only_unknown_time = tally.unknown_seconds and not (tally.on_seconds or tally.joules or tally.saved_joules)
     # Zero joules can mean "nothing was used" or "nothing is known". Only the first is reported as 0.
@@ -218,7 +218,8 @@ def _cost(kwh: float | None, tariff: Tariff) -> float | None:
     return None if kwh is None or tariff.price_per_kwh is None else kwh * float(tariff.price_per_kwh)
 
 
-def _sum_figures(parts: Sequence[Figures]) -> Figures:
+def sum_figures(parts: Sequence[Figures]) -> Figures:
+    """Add up figures. The sum has no cost unless all parts have the same currency."""
     known = [part for part in parts if part.kwh is not None]
     # Machines that used no energy determine the source only if no machine used any.
     sources = {part.source for part in known if part.kwh} or {part.source for part in known}
