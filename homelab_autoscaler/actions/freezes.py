@@ -4,12 +4,11 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import sanitize_message
-from homelab_api.v2alpha1 import Group, Node
+from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.actions.base import Actor, Outcome
-from homelab_autoscaler.actions.lookup import find_pool
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.saved.marker import is_restored
-from homelab_autoscaler.slot.freeze import Freeze, find_active_freeze
+from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.views.times import format_time_span
 
 if TYPE_CHECKING:
@@ -54,30 +53,6 @@ def unfreeze(actor: Actor, group: Group) -> Outcome:
 def _describe(actor: Actor, current: Freeze) -> str:
     end = actor.format_time(current.until) if current.until else "further notice"
     return f"frozen until {end}: {sanitize_message(current.reason)}" if current.reason else f"frozen until {end}"
-
-
-def frozen_pool_warning(actor: Actor, slot: Node, expires_at: datetime | None = None) -> str:
-    """Return a warning for a user who claims or releases a slot of a frozen pool, or "" if the pool is not frozen.
-
-    Args:
-        actor: The user.
-        slot: The machine's slot.
-        expires_at: When the user's claim expires, if it does. A freeze does not move this time.
-    """
-    group = find_pool(actor.client, slot)
-    active_freeze = find_active_freeze(group, actor.clock.now())
-    if active_freeze is None:
-        return ""
-    warning = active_freeze.message.rstrip(".")
-    warning += f". The operator does not power {slot.name} on or off until the freeze ends."
-    if expires_at is None:
-        return warning
-    if active_freeze.until is not None and active_freeze.until < expires_at:
-        return f"{warning} The time until then counts toward its time on."
-    return (
-        f"{warning} Unless you end the freeze sooner, its mode returns to auto first. A machine that is off then "
-        "does not boot at all, and a machine that is on stays on until the freeze ends."
-    )
 
 
 def _freeze_start(group: Group, now: datetime) -> datetime:

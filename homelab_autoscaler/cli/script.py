@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Final
 import typer
 
 from homelab_autoscaler.actions.errors import ActionError
-from homelab_autoscaler.actions.freezes import frozen_pool_warning
 from homelab_autoscaler.actions.script_requests import ScriptRequest
 from homelab_autoscaler.claim.sources import SCRIPT
 from homelab_autoscaler.cli import child_process
@@ -19,6 +18,7 @@ from homelab_autoscaler.cli.wait import POLL_INTERVAL, Goal, actor_for, ready_go
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.runtime.stop import StopSignal
+from homelab_autoscaler.views.outlook import Outlook
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
 
 if TYPE_CHECKING:
@@ -51,7 +51,8 @@ class HeldMachine:
         cluster, slot = self._cluster, self._request.renew()
         if self._goal is None:
             self._goal = ready_goal(cluster, slot)
-            warn(frozen_pool_warning(actor_for(cluster), slot))
+            forecast = Outlook.read(cluster.client, cluster.clock, slot).after_wake()
+            warn(forecast.text if forecast.is_blocked else "")
         return self._goal.progress(read_pool_snapshot(cluster.client, slot.namespace, cluster.clock))
 
     def extend(self) -> None:

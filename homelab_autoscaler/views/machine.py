@@ -1,7 +1,7 @@
 """Groups the objects of a `PoolSnapshot` by slot, iterating over each kind only once."""
 
 from collections import Counter, defaultdict
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from homelab_api.core import CoreNode, Job, Pod
@@ -41,6 +41,7 @@ class MachineObjects:
         pod_count: Unfinished pods on the node, excluding DaemonSet pods. None if there is no count.
         at: The time of the snapshot.
         unread: The kinds that the snapshot did not read.
+        source: The whole snapshot, which has the machine's hosts and dependents.
     """
 
     key: str
@@ -56,6 +57,7 @@ class MachineObjects:
     pod_count: int | None
     at: datetime
     unread: frozenset[type[KubeObject]]
+    source: PoolSnapshot = field(compare=False, repr=False)
 
     def has_read(self, *kinds: type[KubeObject]) -> bool:
         """Return whether the snapshot read all of these kinds."""
@@ -139,6 +141,7 @@ def group_by_slot(snapshot: PoolSnapshot) -> list[MachineObjects]:
                 pod_count=None if Pod in snapshot.unread or not node_name else pod_counts[node_name],
                 at=snapshot.at,
                 unread=snapshot.unread,
+                source=snapshot,
             )
         )
     return result
@@ -154,7 +157,7 @@ def find_machine(snapshot: PoolSnapshot, namespace: str, name: str) -> MachineOb
     narrowed = replace(
         snapshot, slots=tuple(other for other in snapshot.slots if other.spec.kubernetes_node_name == node_name)
     )
-    return next(machine for machine in group_by_slot(narrowed) if machine.slot is slot)
+    return next(replace(machine, source=snapshot) for machine in group_by_slot(narrowed) if machine.slot is slot)
 
 
 def _index_by[T](objects: Iterable[T], keys: Callable[[T], Iterable[str]]) -> dict[str, list[T]]:

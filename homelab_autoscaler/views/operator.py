@@ -1,6 +1,7 @@
 """Uses the leader Lease to check whether the operator is running. Every authenticated user may list that Lease."""
 
 from datetime import timedelta
+from enum import Enum
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import Lease
@@ -16,10 +17,57 @@ if TYPE_CHECKING:
 MAX_CLOCK_SKEW: Final = timedelta(seconds=5)
 _HANDOVER_TIME: Final = timedelta(seconds=15)
 """During a rollout, the old leader releases the Lease a few seconds before the new one acquires it."""
+_FIX: Final = "Run `homelab-autoscaler doctor` for details"
 OPERATOR_STOPPED: Final = (
     "the operator is not running, so no machine is powered on or off, and statuses are outdated. Run "
     "`homelab-autoscaler doctor` for details"
 )
+
+
+class OperatorStatus(Enum):
+    """Whether the operator is running. Each value is the words after "because"."""
+
+    RUNNING = "the operator is running"
+    STOPPED = "the operator is not running"
+    NO_LEASE = "no running operator was found"
+    LEASE_FORBIDDEN = "you may not read the Lease that shows whether the operator is running"
+    NO_ANSWER = "the API server does not answer"
+
+    @property
+    def is_down(self) -> bool:
+        """Whether the operator is known not to run."""
+        return self in {OperatorStatus.STOPPED, OperatorStatus.NO_LEASE}
+
+    @property
+    def warning(self) -> str:
+        """The problem, its effect on all machines and its fix. It is "" while the operator is running."""
+        if self is OperatorStatus.RUNNING:
+            return ""
+        if self.is_down:
+            return f"{self.value}, so no machine is powered on or off, and statuses are outdated. {_FIX}"
+        return f"{self.value}, so statuses may be outdated. {_FIX}"
+
+    def obstacle(self, name: str) -> str:
+        """Return why nothing can be promised about the named machine or pool, or "" while the operator is running."""
+        if self is OperatorStatus.RUNNING:
+            return ""
+        effect = f"nothing happens to {name} now" if self.is_down else f"it is unknown what happens to {name}"
+        return f"{effect}, because {self.value}. {_FIX}"
+
+
+def read_operator_status(client: Client, clock: Clock) -> OperatorStatus:
+    """Return what the leader Lease shows. A caller that outlives a failed request uses `NO_ANSWER` instead.
+
+    Raises:
+        ApiError: The request failed for another reason than a missing permission.
+    """
+    try:
+        leases = client.list(Lease, field_selector=f"metadata.name={LEADER_LEASE}").items
+    except ForbiddenError:
+        return OperatorStatus.LEASE_FORBIDDEN
+    if not leases:
+        return OperatorStatus.NO_LEASE
+    return OperatorStatus.STOPPED if have_expired(leases, clock.now()) else OperatorStatus.RUNNING
 
 
 def why_operator_stopped(client: Client, clock: Clock) -> str:

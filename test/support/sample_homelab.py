@@ -34,6 +34,8 @@ from homelab_autoscaler.web.standalone import standalone_source
 
 API_VERSION = "infra.homecluster.dev/v2alpha1"
 SCHEDULE_VERSION = ScheduledMachine.resource.api_version
+LEASE_VERSION = "coordination.k8s.io/v1"
+LEASE_SECONDS = 7 * 24 * 3600
 ZONE = "Europe/Berlin"
 TARIFF = {"pricePerKWh": "0.32", "currency": "EUR", "timeZone": ZONE}
 INJECTION_PAYLOAD = '"><img src=//evil.example/x onerror=alert(1)></title><script>alert(2)</script>{{7*7}}\n\ndata: x'
@@ -123,6 +125,7 @@ class SampleHomelab:
         self._create_objects()
 
     def _create_objects(self):
+        self._create_lease()
         for pool in ("rack", "workstations"):
             self.put("Group", pool, spec={"energy": TARIFF})
         for name, row in MACHINES.items():
@@ -195,15 +198,25 @@ class SampleHomelab:
             self.remove("Node", "visitor")
 
     @contextlib.contextmanager
-    def stopped_operator(self):
-        """Create a leader Lease that has expired, and delete it afterwards."""
-        version, renewed = "coordination.k8s.io/v1", f"{self.now - timedelta(hours=1):%Y-%m-%dT%H:%M:%S.%fZ}"
-        spec = {"holderIdentity": "manager", "leaseDurationSeconds": 15, "renewTime": renewed}
-        self.put("Lease", LEADER_LEASE, version=version, spec=spec)
+    def stopped_operator(self, *, has_lease=True):
+        """Let the leader Lease expire, or delete it. Afterwards, it is held again."""
+        path = f"{self.path('Lease', LEASE_VERSION)}/{LEADER_LEASE}"
+        if has_lease:
+            self.plane.client.patch(path, {"spec": {"leaseDurationSeconds": 15}})
+        else:
+            self.plane.client.delete(path)
         try:
             yield
         finally:
-            self.remove("Lease", LEADER_LEASE, version)
+            if has_lease:
+                self.plane.client.patch(path, {"spec": {"leaseDurationSeconds": LEASE_SECONDS}})
+            else:
+                self._create_lease()
+
+    def _create_lease(self):
+        renewed = f"{self.now - timedelta(hours=1):%Y-%m-%dT%H:%M:%S.%fZ}"
+        spec = {"holderIdentity": "manager", "leaseDurationSeconds": LEASE_SECONDS, "renewTime": renewed}
+        self.put("Lease", LEADER_LEASE, version=LEASE_VERSION, spec=spec)
 
     @contextlib.contextmanager
     def power_cut(self):

@@ -225,10 +225,17 @@ def first_blocker(inputs: GuardInput) -> Blocked | None:
 
 def all_blockers(inputs: GuardInput, only: Callable[[Guard], bool] = lambda _: True) -> Iterator[Blocked]:
     """Yield the result of each guard that blocks the operation, out of those that `only` selects."""
+    return (delay.with_effect(_find_effect(result, inputs)) for result, delay in all_objections(inputs, only))
+
+
+def all_objections(
+    inputs: GuardInput, only: Callable[[Guard], bool] = lambda _: True
+) -> Iterator[tuple[Result, Delay]]:
+    """Like `all_blockers`, but yield each guard's column of the table instead of its effect on work that has begun."""
     for guard in filter(only, GUARDS):
         result = guard.result_for(inputs)
         if result is not IGNORED and (delay := guard.check(inputs)):
-            yield delay.with_effect(_find_effect(result, inputs))
+            yield result, delay
 
 
 def forbids_forced_drain(inputs: GuardInput) -> bool:

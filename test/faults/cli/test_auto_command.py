@@ -117,7 +117,7 @@ def test_no_power_off_is_announced_for_a_reclaimed_machine(cluster, cli):
     reclaims.reclaim(Actor(cluster.client, cluster.clock), cluster.slot())
     cli("off", "m")
     cluster.run(5)
-    assert cli("auto", "m").endswith("until further notice")
+    assert cli("auto", "m").endswith("it stays as it is until it is returned")
 
 
 def restart_with_provider(cluster):

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from harness.faults.injector import Fault, FaultInjector, NameNormalizer, WritePoint
 from homelab_autoscaler.controllers.dependencies import ControllerOptions
 from homelab_autoscaler.controllers.setup import setup_controllers
+from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.provider.errors import CallError
 from homelab_autoscaler.provider.state.pool import PoolState
 from homelab_autoscaler.runtime import (
@@ -23,7 +24,7 @@ from homelab_autoscaler.runtime import (
 if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
 
-LEASE_NAME = "manager"
+LEASE_NAME = LEADER_LEASE
 
 
 class InProcessManager:

@@ -20,6 +20,7 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim
 from homelab_autoscaler.claim.create import ClaimFactory
 from homelab_autoscaler.controllers.dependencies import ControllerOptions
+from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
 from homelab_autoscaler.provider.errors import CallError
 from homelab_autoscaler.provider.scale import Scaler
@@ -58,6 +59,8 @@ START = datetime(2026, 3, 4, 9, 0, tzinfo=UTC)
 _OPERATOR = User("system:serviceaccount:homelab:manager", ("system:authenticated",))
 _CRD_COLLECTION = "apiextensions.k8s.io/customresourcedefinitions"
 _LEASE_COLLECTION = "coordination.k8s.io/leases"
+_HELD_LEASE = {"holderIdentity": "manager", "leaseDurationSeconds": 2**31 - 1, "renewTime": f"{START:%FT%T}.000000Z"}
+"""The virtual operator has no leader election, so the Lease that user interfaces read needs no renewals."""
 _HOST_TIMINGS = KubeletTimings(ready_after=0.0, lease_renew=30.0, status_check=300.0)
 """The node that runs the Jobs never fails, so it sends just enough heartbeats to stay Ready."""
 
@@ -210,6 +213,7 @@ class VirtualCluster:
         for crd in _stored_crds():
             self.plane.server.store.put(_CRD_COLLECTION, crd.key, crd.load())
         self._create_as_admin(resources.NAMESPACES, {"metadata": {"name": NAMESPACE}})
+        self._create_as_admin(resources.LEASES, {"metadata": {"name": LEADER_LEASE}, "spec": _HELD_LEASE})
         self.scripts = ScriptRuntime(self.time, self.room)
         host = NodeSpec(
             "host",
