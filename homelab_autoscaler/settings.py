@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Final, Self
 
 from pydantic import BaseModel, BeforeValidator, ConfigDict, Field
 
-from homelab_api.meta import parse_duration
+from homelab_autoscaler.util.durations import parse_typed_duration
 
 if TYPE_CHECKING:
     from pydantic.fields import FieldInfo
@@ -30,7 +30,7 @@ def to_seconds(text: str | float) -> float:
     try:
         return float(text)
     except ValueError:
-        return parse_duration(str(text)).total_seconds()
+        return parse_typed_duration(str(text)).total_seconds()
 
 
 Seconds = Annotated[float, BeforeValidator(to_seconds), Field(gt=0, allow_inf_nan=False)]

@@ -4,9 +4,9 @@ from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
-from homelab_api.meta import parse_duration
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.errors import ActionError, InvalidInputError
+from homelab_autoscaler.actions.times import parse_length
 from homelab_autoscaler.runtime import ConflictError, patch_metadata
 from homelab_autoscaler.saved.marker import is_restored
 from homelab_autoscaler.schedule.evaluation import current_calendar
@@ -36,10 +36,7 @@ def parse_extension(field: str, text: str) -> timedelta:
     Raises:
         InvalidInputError: The duration is malformed, too short or too long.
     """
-    try:
-        length = parse_duration(text)
-    except ValueError as error:
-        raise InvalidInputError(field, str(error)) from error
+    length = parse_length(field, text)
     if not timedelta(minutes=1) <= length <= SEARCH_HORIZON:
         raise InvalidInputError(field, f'"{text}" must be between 1 minute and {SEARCH_HORIZON.days} days')
     return length

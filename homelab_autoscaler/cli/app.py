@@ -13,7 +13,8 @@ import typer
 import tzdata
 
 from homelab_autoscaler import package_version
-from homelab_autoscaler.cli.help import CommandGroup, LeafCommand, did_you_mean
+from homelab_autoscaler.cli.help import CommandGroup, LeafCommand
+from homelab_autoscaler.util.typed_text import did_you_mean
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -1,5 +1,6 @@
 """Finds pools and machines in a cluster, so that the user does not have to name their namespace."""
 
+import re
 import shlex
 from contextlib import suppress
 from dataclasses import dataclass
@@ -9,12 +10,12 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.errors import CommandError, UsageError
-from homelab_autoscaler.cli.help import did_you_mean
 from homelab_autoscaler.cli.program import program_name
 from homelab_autoscaler.install.lookup import find_operator_namespace, operator_flag_values
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError, NotFoundError
 from homelab_autoscaler.util.sorting import natural_key
+from homelab_autoscaler.util.typed_text import did_you_mean, fold
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -24,6 +25,8 @@ if TYPE_CHECKING:
 _NOUNS: Final[dict[type[KubeObject], str]] = {Node: "machine", Group: "pool"}
 _SCHEDULED_MACHINE_ALIASES: Final = frozenset({"sm", "scheduledmachine", "scheduledmachines"})
 _MAX_LISTED_NAMES: Final = 10
+_OBJECT_NAME: Final = re.compile(r"[a-z0-9][-.a-z0-9]{0,252}")
+"""Other text cannot name an object, and would change the meaning of a URL or a field selector."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,16 +109,18 @@ class Cluster:
         return None
 
     def find[T: KubeObject](self, kind: type[T], name: str) -> T:
-        """Return the object with this name, from whichever namespace has it.
+        """Return the object with this name, from whichever namespace has it. Case and surrounding spaces are ignored.
 
         Raises:
             CommandError: The object does not exist, or exists in several namespaces.
         """
-        if self.namespace:
-            with suppress(NotFoundError):
-                return self.client.get(kind, name, self.namespace)
-        elif matches := self.search(kind, name):
-            return self.select_one(name, matches)
+        folded = fold(name)
+        if _OBJECT_NAME.fullmatch(folded):
+            if self.namespace:
+                with suppress(NotFoundError):
+                    return self.client.get(kind, folded, self.namespace)
+            elif matches := self.search(kind, folded):
+                return self.select_one(folded, matches)
         raise self.not_found(_NOUNS.get(kind, kind.resource.kind), name, [obj.name for obj in self.search(kind)])
 
     def find_machine(self, name: str) -> Node | ScheduledMachine:
@@ -127,7 +132,7 @@ class Cluster:
         kind, slash, machine_name = name.partition("/")
         if not slash:
             return self.find(Node, name)
-        if kind.lower() not in _SCHEDULED_MACHINE_ALIASES:
+        if fold(kind) not in _SCHEDULED_MACHINE_ALIASES:
             raise CommandError(f'"{name}" is invalid. Use the name of a machine, or sm/NAME for a ScheduledMachine.')
         machine = self.find(ScheduledMachine, machine_name)
         slot_ref = machine.spec.slot_ref

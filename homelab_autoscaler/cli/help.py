@@ -9,18 +9,16 @@ Examples:
 A flag is listed under the heading given by its `rich_help_panel`.
 """
 
+import copy
 import inspect
 import re
 import textwrap
-from difflib import get_close_matches
-from typing import TYPE_CHECKING, Any, Final, override
+from typing import Any, Final, override
 
 from typer.core import TyperCommand, TyperGroup
 
+from homelab_autoscaler.cli.errors import warn
 from homelab_autoscaler.cli.program import as_invoked
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 CLUSTER_FLAGS_HEADING: Final = "Cluster flags"
 ADVANCED_HEADING: Final = "Advanced flags"
@@ -39,13 +37,6 @@ def split_examples(help_text: str | None) -> tuple[str, str]:
     """Return a command's description and its examples, both without indentation."""
     description, _, examples = inspect.cleandoc(help_text or "").partition("\nExamples:\n")
     return description.strip(), textwrap.dedent(examples).strip()
-
-
-def did_you_mean(word: str, candidates: Iterable[str]) -> str:
-    """Return a sentence like `Did you mean "status"?`, or "" if no candidate is similar to the word."""
-    matches = get_close_matches(word, sorted(set(candidates)))
-    quoted = " or ".join(f'"{match}"' for match in matches)
-    return f"Did you mean {quoted}?" if matches else ""
 
 
 def argument_name(argument: Any) -> str:
@@ -94,8 +85,40 @@ def _without_python_types(flag: str) -> str:
     return re.sub(r" str$", " string", re.sub(r"<(?:list\[)?(.+?)(?: range)?\]?>", r"\1", flag))
 
 
+def _find_conflicts(command: TyperCommand, ctx: Any, args: list[str]) -> dict[str, list[str]]:
+    """Return the values of each flag that takes one value but is given different ones. Typer would keep the last."""
+    parameters: list[Any] = [copy.copy(parameter) for parameter in command.get_params(ctx)]
+    single = [entry for entry in parameters if entry.param_type_name == "option" and not entry.multiple]
+    for option in single:
+        option.multiple = True
+    collector = TyperCommand(command.name, params=parameters, add_help_option=False)
+    given, _, _ = collector.make_parser(ctx).parse_args(list(args))
+    conflicts = {}
+    for option in single:
+        values = given.get(option.name, ())
+        if len(set(values)) > 1:
+            if option.secondary_opts:
+                values = [(option.opts if value else option.secondary_opts)[0] for value in values]
+            conflicts[max(option.opts, key=len)] = values
+    return conflicts
+
+
 class LeafCommand(TyperCommand):
-    """A command without subcommands, with kubectl-style help."""
+    """A command without subcommands, with kubectl-style help. It never silently drops a repeated flag."""
+
+    @override
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
+        """Parse the arguments, and report each flag that is repeated with another value."""
+        conflicts = {} if ctx.resilient_parsing else _find_conflicts(self, ctx, args)
+        rest = super().parse_args(ctx, args)
+        for flag, values in conflicts.items():
+            self.report_conflict(ctx, flag, values)
+        return rest
+
+    def report_conflict(self, ctx: Any, flag: str, values: list[str]) -> None:
+        """Fail with a usage error."""
+        quoted = " and ".join(f'"{value}"' for value in dict.fromkeys(values))
+        ctx.fail(f"{flag} takes one value, but got {quoted}. Give only one.")
 
     @override
     def collect_usage_pieces(self, ctx: Any) -> list[str]:
@@ -108,6 +131,16 @@ class LeafCommand(TyperCommand):
     def format_help(self, ctx: Any, formatter: Any) -> None:
         """Write the help."""
         _write_help(self, ctx, formatter)
+
+
+class ServerCommand(LeafCommand):
+    """A command that runs in a pod. The Helm value `extraArgs` overrides the chart's flags by repeating them."""
+
+    @override
+    def report_conflict(self, ctx: Any, flag: str, values: list[str]) -> None:
+        """Warn that the last value applies. The values are left out, because an address can contain a password."""
+        del ctx, values
+        warn(f"{flag} is given more than once, so its last value is used.")
 
 
 class WrapperCommand(LeafCommand):

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Final
 import structlog
 
 from homelab_api.conditions import sanitize_message
-from homelab_api.meta import parse_duration
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.actions import freezes, modes, reclaims
 from homelab_autoscaler.actions.base import Outcome
@@ -22,6 +21,8 @@ from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.slot.reclaim_request import is_reclaimable
 from homelab_autoscaler.slot.requests import Mode, StoredRequests, current_mode, why_kept_off
 from homelab_autoscaler.slot.unreadable import why_unreadable
+from homelab_autoscaler.util.durations import parse_typed_duration
+from homelab_autoscaler.util.typed_text import match_name
 
 if TYPE_CHECKING:
     from homelab_autoscaler.actions.base import Actor
@@ -72,11 +73,11 @@ class Command:
             problem = "retained commands are ignored. Publish the command without the retain flag"
         elif control is Control.WAKE_FOR:
             with suppress(ValueError):
-                if timedelta(seconds=1) <= (duration := parse_duration(text)) <= modes.MAX_DURATION:
+                if timedelta(seconds=1) <= (duration := parse_typed_duration(text)) <= modes.MAX_DURATION:
                     return cls(device, control, received_at, duration=duration)
             problem = f"the duration must be between 1 second and {modes.MAX_DURATION.days} days, such as 30m"
-        elif text in _PAYLOADS[control]:
-            return cls(device, control, received_at, text)
+        elif len(text) <= MAX_STATE_LENGTH and (value := match_name(text, _PAYLOADS[control])):
+            return cls(device, control, received_at, value)
         else:
             problem = f"the payload must be {' or '.join(_PAYLOADS[control])}"
         return cls(device, control, received_at, problem=problem)

@@ -12,10 +12,10 @@ from dataclasses import dataclass
 from datetime import UTC, date, datetime, timedelta
 from difflib import get_close_matches
 from functools import lru_cache
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE
-from homelab_api.meta import format_time, parse_duration
+from homelab_api.meta import format_time
 from homelab_autoscaler.schedule.validation import (
     Blocks,
     FieldError,
@@ -32,6 +32,9 @@ from homelab_autoscaler.schedule.window import (
     WeeklyWindow,
 )
 from homelab_autoscaler.util import time_zones
+from homelab_autoscaler.util.dates import WEEKDAYS, AmbiguousDateError, parse_date, parse_time_of_day, parse_weekday
+from homelab_autoscaler.util.durations import parse_typed_duration
+from homelab_autoscaler.util.typed_text import fold
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -56,7 +59,7 @@ __all__ = [
     "validate_windows",
 ]
 
-DAYS: Final = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
+DAYS: Final = tuple(name[:3] for name in WEEKDAYS)
 _EVERY_DAY: Final = frozenset(range(len(DAYS)))
 MAX_DURATION: Final = timedelta(hours=24)
 """Maximum value of `gracefulShutdownTimeout` and `nodeDrainTimeout`."""
@@ -64,13 +67,13 @@ MAX_DURATION: Final = timedelta(hours=24)
 # An hour such as `9`. Any number of leading zeros is allowed. They are left out of the
 # captured number, because int() rejects strings with thousands of digits.
 _HOUR: Final = re.compile(r"[+]?0*([0-9]{1,2})")
-_TIME_OF_DAY: Final = re.compile(r"([01]?[0-9]|2[0-3]):([0-5][0-9])")  # 00:00 to 23:59
-_DATE: Final = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
-_YEARLY_DATE: Final = re.compile(r"[0-9]{2}-[0-9]{2}")
+_ISO_DATE: Final = re.compile(r"(?:([0-9]{4})-)?([0-9]{2})-([0-9]{2})")
 # An RFC 3339 time and the forced state, for example `2026-12-24T18:00:00Z/off`.
 _OVERRIDE: Final = re.compile(
     r"([0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(?:[.][0-9]{1,9})?(?:Z|[+-][0-9]{2}:[0-9]{2}))/(on|off)"
 )
+
+_MINUTE: Final = timedelta(minutes=1)
 
 _MAX_PARTS: Final = 256
 """Maximum number of days, hours or ranges in one list, counting each part of an entry such as `mon,wed`."""
@@ -83,9 +86,9 @@ _MAX_COMPARED_LENGTH: Final = 64
 """Limits the cost of the fuzzy search for a time zone."""
 _MIN_SIMILARITY: Final = 0.8
 
+_DAYS_HINT: Final = "use mon, tue, wed, thu, fri, sat or sun, or a range such as mon-fri"
 _HOURS_HINT: Final = "use whole hours from 0 to 23, such as 9 or 9-17. For minutes, use windows instead"
 _WHOLE_DAY_HINT: Final = "For a whole day, use 00:00 to 24:00"
-_END_TIME_HINT: Final = "use HH:MM, from 00:00 to 24:00"
 _DATE_HINT: Final = "use YYYY-MM-DD, such as 2026-12-24, or MM-DD for every year"
 
 
@@ -174,7 +177,7 @@ def _parse_override_value(text: str) -> ScheduleOverride | None:
 def _parse_duration(text: str) -> timedelta | None:
     try:
         # 5-spot also accepts spaces, a plus sign and any number of leading zeros.
-        value = parse_duration(re.sub(r"^[+]?0*(?=[0-9])", "", text.strip()))
+        value = parse_typed_duration(re.sub(r"^[+]?0*(?=[0-9])", "", text.strip()))
     except ValueError:
         return None
     return value if value <= MAX_DURATION else None
@@ -260,13 +263,13 @@ def _parse_ranges(field: str, texts: Sequence[str], syntax: _RangeSyntax, errors
     for index, text in enumerate(texts):
         for part in text.split(","):
             # A single value has one bound and a range has two. A third one, as in `9-12-17`, is an error.
-            bounds = [syntax.parse(bound.strip()) for bound in part.split("-", 2)]
+            bounds = [syntax.parse(bound.strip()) for bound in re.split("-| to ", fold(part), maxsplit=2)]
             first, last = bounds[0], bounds[-1]
             if first is None or last is None or len(bounds) > 2:
                 value = part.strip() or text  # For an empty part, as in `mon,,wed`, quote the whole entry.
                 is_empty_part = bool(text) and not part.strip()
                 problem = "has an extra comma" if is_empty_part else syntax.problem
-                errors.append(FieldError(f"{field}[{index}]", value, syntax.fix(part), Blocks.SCHEDULE, problem))
+                errors.append(FieldError(f"{field}[{index}]", value, syntax.fix, Blocks.SCHEDULE, problem))
                 continue
             count = (last - first) % syntax.size + 1
             numbers.update((first + step) % syntax.size for step in range(count))
@@ -277,18 +280,6 @@ def _parse_ranges(field: str, texts: Sequence[str], syntax: _RangeSyntax, errors
 def _intern(numbers: frozenset[int]) -> frozenset[int]:
     """Return one shared instance for equal sets. This saves memory, because most schedules use the same few sets."""
     return numbers
-
-
-def _parse_day(text: str) -> int | None:
-    return DAYS.index(text) if text in DAYS else None
-
-
-def _day_fix(part: str) -> str:
-    """Suggest a fix for an invalid day. Common mistakes such as `Monday` get an exact suggestion."""
-    short_names = [bound.strip().lower()[:3] for bound in part.split("-", 2)]
-    if len(short_names) <= 2 and all(word in DAYS for word in short_names):
-        return f'use "{"-".join(short_names)}"'
-    return "use mon, tue, wed, thu, fri, sat or sun, or a range such as mon-fri"
 
 
 def _parse_hour(text: str) -> int | None:
@@ -304,26 +295,24 @@ class _RangeSyntax:
         size: The number of days or hours after which a range wraps around.
         parse: Converts one day or hour to a number from 0 to `size - 1`, or to None if it is invalid.
         problem: The `FieldError.problem` of an invalid entry.
-        fix: Returns the `FieldError.fix` for an invalid entry.
+        fix: The `FieldError.fix` of an invalid entry.
     """
 
     size: int
     parse: Callable[[str], int | None]
     problem: str
-    fix: Callable[[str], str]
+    fix: str
 
 
-_WEEKDAYS: Final = _RangeSyntax(7, _parse_day, "is not a day or a range of days", _day_fix)
-_HOURS: Final = _RangeSyntax(24, _parse_hour, "is not an hour or a range of hours", lambda _: _HOURS_HINT)
+_WEEKDAYS: Final = _RangeSyntax(7, parse_weekday, "is not a day or a range of days", _DAYS_HINT)
+_HOURS: Final = _RangeSyntax(24, _parse_hour, "is not an hour or a range of hours", _HOURS_HINT)
 
 
 def _parse_window(field: str, entry: TimeWindow, errors: list[FieldError]) -> WeeklyWindow | None:
     errors_before = len(errors)
     days = _parse_ranges(f"{field}.days", entry.days, _WEEKDAYS, errors) if entry.days else _EVERY_DAY
-    start = _parse_time_of_day(f"{field}.from", entry.from_, "use HH:MM, from 00:00 to 23:59", errors)
-    end = (
-        MINUTES_PER_DAY if entry.to == "24:00" else _parse_time_of_day(f"{field}.to", entry.to, _END_TIME_HINT, errors)
-    )
+    start = _parse_minutes(f"{field}.from", entry.from_, MINUTES_PER_DAY - 1, errors)
+    end = _parse_minutes(f"{field}.to", entry.to, MINUTES_PER_DAY, errors)
     if start is not None and start == end:
         fix = f"use a different time. {_WHOLE_DAY_HINT}"
         errors.append(FieldError(f"{field}.to", entry.to, fix, Blocks.SCHEDULE, "is the same as the start time"))
@@ -334,13 +323,21 @@ def _parse_window(field: str, entry: TimeWindow, errors: list[FieldError]) -> We
     return WeeklyWindow(days, start, end)
 
 
-def _parse_time_of_day(field: str, text: str, fix: str, errors: list[FieldError]) -> int | None:
-    """Return `HH:MM` as minutes since midnight, or append an error and return None."""
-    match = _TIME_OF_DAY.fullmatch(text)
-    if match is None:
+def _parse_minutes(field: str, text: str, latest: int, errors: list[FieldError]) -> int | None:
+    """Return a time of day as minutes since midnight, up to `latest`, or append an error and return None."""
+    clock = parse_time_of_day(fold(text))
+    if clock is None or clock % _MINUTE or clock // _MINUTE > latest:
+        fix = f"use HH:MM, from 00:00 to {latest // 60}:{latest % 60:02}"
         errors.append(FieldError(field, text, fix, Blocks.SCHEDULE, "is not a time of day"))
         return None
-    return int(match[1]) * 60 + int(match[2])
+    return clock // _MINUTE
+
+
+class _Day(NamedTuple):
+    """A date of an exception. `number` is a day number for `ClosedDays`."""
+
+    number: int
+    is_yearly: bool
 
 
 def _parse_exception(field: str, entry: ScheduleException, errors: list[FieldError]) -> ClosedDays | None:
@@ -349,25 +346,31 @@ def _parse_exception(field: str, entry: ScheduleException, errors: list[FieldErr
     last = _parse_date(f"{field}.to", entry.to, errors) if entry.to else first
     if first is None or last is None:
         return None
-    yearly = _YEARLY_DATE.fullmatch(entry.from_) is not None
-    if entry.to and yearly != (_YEARLY_DATE.fullmatch(entry.to) is not None):
+    if first.is_yearly != last.is_yearly:
         problem, fix = "has another format than the start date", "give both dates a year, or neither"
-    elif last < first and not yearly:
+    elif last.number < first.number and not first.is_yearly:
         problem, fix = "is before the start date", f'use "{entry.from_}" or a later date, or swap the two dates'
     else:
-        return ClosedDays(first, last, entry, yearly)
+        return ClosedDays(first.number, last.number, entry, first.is_yearly)
     errors.append(FieldError(f"{field}.to", entry.to, fix, Blocks.SCHEDULE, problem))
     return None
 
 
-def _parse_date(field: str, text: str, errors: list[FieldError]) -> int | None:
-    """Return `YYYY-MM-DD` or `MM-DD` as a day number for `ClosedDays`, or append an error and return None."""
-    full_date = f"{LEAP_YEAR}-{text}" if _YEARLY_DATE.fullmatch(text) else text
+def _parse_date(field: str, text: str, errors: list[FieldError]) -> _Day | None:
+    """Parse `YYYY-MM-DD`, `MM-DD` or a date such as `Dec 24`, or append an error and return None."""
+    problem, folded = "is not a date", fold(text)
     try:
-        if _DATE.fullmatch(full_date):
-            return date.fromisoformat(full_date).toordinal()
-        problem = "is not a date"
+        if match := _ISO_DATE.fullmatch(folded):
+            return _to_day(int(match[1]) if match[1] else None, int(match[2]), int(match[3]))
+        if (typed := parse_date(folded)) and typed.day:
+            return _to_day(typed.year, typed.month, typed.day)
+    except AmbiguousDateError:
+        problem = "can mean two dates"
     except ValueError:  # The format is right but the day does not exist, as in 2026-02-30.
         problem = "is a date that does not exist"
     errors.append(FieldError(field, text, _DATE_HINT, Blocks.SCHEDULE, problem))
     return None
+
+
+def _to_day(year: int | None, month: int, day: int) -> _Day:
+    return _Day(date(LEAP_YEAR if year is None else year, month, day).toordinal(), is_yearly=year is None)

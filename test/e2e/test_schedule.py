@@ -86,7 +86,7 @@ def test_schedule_shows_timeline_and_sets_and_clears_override(bare_sandbox):
 def test_invalid_schedule_prints_one_line_per_error(bare_sandbox):
     lab = bare_sandbox
     lab.declare_pool(machines=1)
-    broken = scheduled_machine("office", "rack-1", daysOfWeek=["Monday"], hoursOfDay=["9-24"], timezone="Europe/Berln")
+    broken = scheduled_machine("office", "rack-1", daysOfWeek=["Mnday"], hoursOfDay=["9-24"], timezone="Europe/Berln")
     lab.kubectl("apply", "-f", "-", stdin=as_yaml([broken]))
 
     result = lab.cli("schedule", "office", check=False)
@@ -95,7 +95,10 @@ def test_invalid_schedule_prints_one_line_per_error(bare_sandbox):
     assert lines[:3] == [
         'Error: schedule "office" is invalid:',
         '  spec.schedule.timezone: "Europe/Berln" is not a known time zone: use "Europe/Berlin"',
-        '  spec.schedule.daysOfWeek[0]: "Monday" is not a day or a range of days: use "mon"',
+        (
+            '  spec.schedule.daysOfWeek[0]: "Mnday" is not a day or a range of days: use mon, tue, wed, thu, fri, sat '
+            "or sun, or a range such as mon-fri"
+        ),
     ]
     assert lines[3].startswith('  spec.schedule.hoursOfDay[0]: "9-24" is not an hour or a range of hours')
     assert len(lines) == 4
@@ -128,8 +131,8 @@ def test_invalid_flags_are_rejected_before_any_write(bare_sandbox):
     bare_sandbox.declare_pool(machines=1)
     bare_sandbox.apply(scheduled_machine("office", "rack-1", daysOfWeek=["mon"], hoursOfDay=["9"]))
     for flags, error in (
-        (["--at", "soon"], '--at: "soon" is not a valid date. Use the format 2026-12-24'),
-        (["--at", "0001-01-01"], '--at: "0001-01-01" is not a valid date'),
+        (["--at", "soon"], '--at: "soon" is not a valid time. Use a time such as'),
+        (["--at", "0001-01-01"], '--at: "0001-01-01" is not a valid time'),
         (["--extend", "2"], '--extend: duration "2" is invalid'),
         (["--extend", "0s"], '--extend: "0s" must be between 1 minute and 400 days'),
         (["--extend", "2h", "--skip"], "use only one of --at, --extend, --skip and --follow"),

@@ -8,7 +8,7 @@ import typer
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import Group, GroupCondition
 from homelab_autoscaler.actions import freezes
-from homelab_autoscaler.actions.times import parse_future_time
+from homelab_autoscaler.actions.times import parse_end
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (
     AllNamespacesOption,
@@ -18,7 +18,7 @@ from homelab_autoscaler.cli.connection import (
     complete_pools,
     open_cluster,
 )
-from homelab_autoscaler.cli.errors import CommandError, warn
+from homelab_autoscaler.cli.errors import CommandError, UsageError, warn
 from homelab_autoscaler.cli.wait import Goal, TimeoutOption, actor_for, apply_to_each, print_outcome, wait_seconds
 from homelab_autoscaler.slot.freeze import MAX_FREEZE_DURATION, FreezeCause
 from homelab_autoscaler.slot.job_identity import LIFECYCLE_JOB_TYPES, job_slot_name, job_type
@@ -44,15 +44,13 @@ PoolsArgument = Annotated[
 def freeze(
     pools: PoolsArgument = None,
     *,
+    duration: Annotated[
+        str | None,
+        typer.Option("--for", metavar="DURATION", help="How long the freeze lasts, for example 90m. At most 7 days."),
+    ] = None,
     until: Annotated[
-        str,
-        typer.Option(
-            "--until",
-            "--for",
-            metavar="TIME",
-            help="When the freeze ends: a local time (18:00), duration (90m) or RFC 3339 timestamp. At most 7 days.",
-        ),
-    ],
+        str | None, typer.Option(metavar="TIME", help="The local time when the freeze ends, for example 18:00 or 7am.")
+    ] = None,
     reason: Annotated[str, typer.Option(help="A note for other users, shown by `status`.", show_default=False)] = "",
     wait: Annotated[
         bool, typer.Option("--wait", help="Wait until the freeze is in effect and running power Jobs have finished.")
@@ -65,8 +63,9 @@ def freeze(
 ) -> None:
     """Freeze pools, so that no machine is powered on, powered off, drained or cordoned.
 
-    Requests wait, and the freeze does not count against a boot timeout. A power command that has begun finishes.
-    Owners can still reclaim their machines. A longer freeze is shortened only if you name its pool.
+    Either --for or --until is required. Requests wait, and the freeze does not count against a boot timeout. A power
+    command that has begun finishes. Owners can still reclaim their machines. A longer freeze is shortened only if you
+    name its pool.
 
     Examples:
         # Freeze all pools until 18:00
@@ -75,11 +74,14 @@ def freeze(
         # Freeze one pool for 90 minutes, and wait for running power Jobs
         homelab-autoscaler freeze rack --for 90m --wait
     """
+    if duration is None and until is None:
+        raise UsageError("a freeze needs an end. Add --for DURATION or --until TIME, for example --for 90m.")
     seconds = wait_seconds(timeout, wait=wait)
     with open_cluster(kubeconfig, context, namespace, all_namespaces) as cluster:
         groups = _find_pools(cluster, pools)
         actor = actor_for(cluster)
-        end = parse_future_time("--until", until, cluster.clock.now(), MAX_FREEZE_DURATION)
+        end = parse_end(duration, until, cluster.clock.now(), MAX_FREEZE_DURATION)
+        assert end is not None
 
         def freeze_pool(group: Group) -> Goal:
             action = freezes.freeze if pools else freezes.freeze_at_least

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Annotated, Final
 import typer
 
 from homelab_api.core import CoreNode, Namespace
-from homelab_api.meta import parse_duration
 from homelab_autoscaler.actions.base import Actor
+from homelab_autoscaler.actions.times import parse_length
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (
     AllNamespacesOption,
@@ -20,6 +20,7 @@ from homelab_autoscaler.cli.connection import (
     open_cluster,
 )
 from homelab_autoscaler.cli.errors import CommandError, MissingLibraryError, UsageError
+from homelab_autoscaler.cli.help import ServerCommand
 from homelab_autoscaler.cli.logs import LogLevel, configure_logs
 from homelab_autoscaler.cli.ports import check_free
 from homelab_autoscaler.cli.settings_flags import read_settings
@@ -135,10 +136,7 @@ def home_assistant(
 
 
 def _parse_freeze_duration(text: str) -> timedelta:
-    try:
-        duration = parse_duration(text)
-    except ValueError as error:
-        raise UsageError(f"--freeze-duration: {error}") from error
+    duration = parse_length("--freeze-duration", text)
     if duration.total_seconds() < 1 or duration > MAX_FREEZE_DURATION:
         raise UsageError(
             f"--freeze-duration: {text} is invalid. Use between 1 second and {MAX_FREEZE_DURATION.days} days."
@@ -179,4 +177,4 @@ def _run(bridge: Bridge, cache: Cache, health_address: str) -> None:
             )
 
 
-app = single_command_app(home_assistant)
+app = single_command_app(home_assistant, ServerCommand)

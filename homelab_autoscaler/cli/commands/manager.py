@@ -11,7 +11,7 @@ import typer
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import ContextOption
 from homelab_autoscaler.cli.errors import UsageError
-from homelab_autoscaler.cli.help import ADVANCED_HEADING, CLUSTER_FLAGS_HEADING
+from homelab_autoscaler.cli.help import ADVANCED_HEADING, CLUSTER_FLAGS_HEADING, ServerCommand
 from homelab_autoscaler.cli.logs import LogLevel, configure_logs
 from homelab_autoscaler.cli.manager.prometheus import parse_prometheus_servers
 from homelab_autoscaler.cli.manager.run import ManagerFlags, run_operator
@@ -266,4 +266,4 @@ def manager(
     )
 
 
-app = single_command_app(manager)
+app = single_command_app(manager, ServerCommand)

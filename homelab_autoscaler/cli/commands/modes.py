@@ -7,11 +7,10 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from homelab_api.meta import parse_duration
 from homelab_api.v2alpha1 import DisplayStatus, Group, Node, SlotCondition, SlotHealth, SlotPhase
 from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.errors import MachineSkippedError
-from homelab_autoscaler.actions.times import parse_future_time
+from homelab_autoscaler.actions.times import parse_end
 from homelab_autoscaler.claim.sources import ADOPTION, MANUAL, POWER_TEST, current_sources, describe_requester
 from homelab_autoscaler.cli import child_process, script
 from homelab_autoscaler.cli.app import single_command_app
@@ -68,26 +67,31 @@ RequiredMachinesArgument = Annotated[
     list[str], typer.Argument(metavar="MACHINE...", help="Names of the machines.", autocompletion=complete_machines)
 ]
 PoolOption = Annotated[
-    str | None,
+    list[str] | None,
     typer.Option(
         "--pool",
         metavar="POOL",
-        help="Act on this pool's machines, but do not end or shorten a mode that was set for a machine by name.",
+        help="Act on this pool's machines, but do not end or shorten a mode that was set for a machine by name. "
+        "Can be repeated.",
         autocompletion=complete_pools,
     ),
 ]
+AllOption = Annotated[bool, typer.Option("--all", help="Like --pool with every pool in the namespace.")]
 ForOption = Annotated[
-    str | None, typer.Option("--for", metavar="DURATION", help="Return to auto after this time, for example 2h.")
+    str | None,
+    typer.Option("--for", metavar="DURATION", help="Return to auto after this time, for example 2h or 90min."),
 ]
 UntilOption = Annotated[
-    str | None, typer.Option(metavar="TIME", help="Return to auto at this local time (18:00) or RFC 3339 timestamp.")
+    str | None,
+    typer.Option(metavar="TIME", help="Return to auto at this local time, for example 18:00, 7am or 'mon 8:00'."),
 ]
 
 
 def on(
     machines: MachinesArgument = None,
     *,
-    pool: PoolOption = None,
+    pools: PoolOption = None,
+    all_pools: AllOption = False,
     duration: ForOption = None,
     until: UntilOption = None,
     wait: Annotated[bool, typer.Option("--wait", help="Wait until the machines are ready, and show progress.")] = False,
@@ -99,7 +103,7 @@ def on(
     """Power on machines and keep them on, even if they are idle or outside their schedule.
 
     This replaces the earlier mode. Without --for or --until, it lasts until you run `auto` or `off`. If a machine goes
-    down or a boot fails, the operator tries again. --pool skips all machines that are set to off.
+    down or a boot fails, the operator tries again. --pool and --all skip machines that are set to off.
 
     Examples:
         # Power on a machine and wait until it is ready
@@ -111,14 +115,14 @@ def on(
         # Power on a whole pool for an upgrade
         homelab-autoscaler on --pool rack --for 3h --wait
     """
-    _check_targets(machines, pool)
+    _check_targets(machines, pools, all_pools=all_pools)
     seconds = wait_seconds(timeout, wait=wait)
     with open_cluster(kubeconfig, context, namespace) as cluster:
-        slots, actor = _find_slots(cluster, machines, pool), _named_actor(cluster)
-        end = _parse_end(duration, until, cluster.clock.now())
+        slots, actor = _find_slots(cluster, machines, pools), _named_actor(cluster)
+        end = parse_end(duration, until, cluster.clock.now(), modes.MAX_DURATION)
 
         def set_on(slot: Node) -> Goal:
-            outcome = modes.set_on(actor, slot, end, for_pool=bool(pool))
+            outcome = modes.set_on(actor, slot, end, for_pool=not machines)
             print_outcome(outcome)
             assert isinstance(outcome.written, Node)
             return ready_goal(cluster, outcome.written)
@@ -129,7 +133,8 @@ def on(
 def off(
     machines: MachinesArgument = None,
     *,
-    pool: PoolOption = None,
+    pools: PoolOption = None,
+    all_pools: AllOption = False,
     duration: ForOption = None,
     until: UntilOption = None,
     force: Annotated[
@@ -154,17 +159,18 @@ def off(
         # Power off a machine that is hung, or whose drain is blocked
         homelab-autoscaler off mini-1 --force
     """
-    _check_targets(machines, pool)
-    if pool and force:
-        raise UsageError("--pool and --force cannot be used together. Name the machines that you want to force off.")
+    _check_targets(machines, pools, all_pools=all_pools)
+    if force and not machines:
+        flag = "--all" if all_pools else "--pool"
+        raise UsageError(f"{flag} and --force cannot be used together. Name the machines that you want to force off.")
     seconds = wait_seconds(timeout, wait=wait)
     with open_cluster(kubeconfig, context, namespace) as cluster:
-        slots, actor = _find_slots(cluster, machines, pool), _named_actor(cluster)
-        end = _parse_end(duration, until, cluster.clock.now())
+        slots, actor = _find_slots(cluster, machines, pools), _named_actor(cluster)
+        end = parse_end(duration, until, cluster.clock.now(), modes.MAX_DURATION)
 
         def set_off(slot: Node) -> Goal:
             try:
-                print_outcome(modes.set_off(actor, slot, end, force=force, for_pool=bool(pool)))
+                print_outcome(modes.set_off(actor, slot, end, force=force, for_pool=not machines))
             except MachineSkippedError as skipped:
                 if seconds is None:
                     raise
@@ -178,7 +184,8 @@ def off(
 def auto(
     machines: MachinesArgument = None,
     *,
-    pool: PoolOption = None,
+    pools: PoolOption = None,
+    all_pools: AllOption = False,
     wait: Annotated[
         bool, typer.Option("--wait", help="Wait until the machines are off or stay on for another reason.")
     ] = False,
@@ -200,15 +207,17 @@ def auto(
         # Return a pool to normal after an upgrade
         homelab-autoscaler auto --pool rack
     """
-    _check_targets(machines, pool)
+    _check_targets(machines, pools, all_pools=all_pools)
     seconds = wait_seconds(timeout, wait=wait)
     with open_cluster(kubeconfig, context, namespace) as cluster:
 
         def set_auto(slot: Node) -> Goal:
-            print_outcome(modes.set_auto(actor_for(cluster), slot, end_initial_requests=not pool, for_pool=bool(pool)))
+            print_outcome(
+                modes.set_auto(actor_for(cluster), slot, end_initial_requests=bool(machines), for_pool=not machines)
+            )
             return _settled_goal(slot, cluster.clock.now())
 
-        apply_to_each(cluster, _find_slots(cluster, machines, pool), set_auto, seconds)
+        apply_to_each(cluster, _find_slots(cluster, machines, pools), set_auto, seconds)
 
 
 def wake(
@@ -273,44 +282,33 @@ def run(
         raise typer.Exit(script.run(cluster, _find_slots(cluster, machines, None), command, seconds))
 
 
-def _check_targets(machines: list[str] | None, pool: str | None) -> None:
-    if bool(machines) == bool(pool):
-        raise UsageError("give either the names of machines or --pool POOL")
+def _check_targets(machines: list[str] | None, pools: list[str] | None, *, all_pools: bool) -> None:
+    if sum((bool(machines), any(pools or ()), all_pools)) != 1:
+        raise UsageError("give either the names of machines, --pool POOL or --all")
 
 
-def _find_slots(cluster: Cluster, machines: list[str] | None, pool: str | None) -> list[Node]:
-    """Return the slots of the pool, or else those with the given names.
+def _find_slots(cluster: Cluster, machines: list[str] | None, pools: list[str] | None) -> list[Node]:
+    """Return the slots with the given names, or else those of the pools, or else all slots of one namespace.
 
     Raises:
-        CommandError: A name does not exist, or the pool is empty.
+        CommandError: A name does not exist, or a pool or the namespace has no machines.
     """
-    if not pool:
-        return [cluster.find(Node, name) for name in machines or ()]
-    group = cluster.find(Group, pool)
-    slots = [slot for slot in cluster.client.list(Node, group.namespace).items if slot.group == pool]
+    if machines:
+        return [cluster.find(Node, name) for name in machines]
+    if pools:
+        return [slot for name in pools for slot in _find_pool_slots(cluster, cluster.find(Group, name))]
+    namespace = cluster.single_namespace()
+    slots = cluster.client.list(Node, namespace).items
     if not slots:
-        raise CommandError(f'pool "{pool}" has no machines. Run `{cluster.command("init")}` to add one.')
+        raise CommandError(f"no machines found in namespace {namespace}. Run `{cluster.command('init')}` to add one.")
     return slots
 
 
-def _parse_end(duration: str | None, until: str | None, now: datetime) -> datetime | None:
-    """Return the end set by `--for` or `--until`, or None if neither flag is given.
-
-    Raises:
-        UsageError: Both flags are given, or `--for` is not a duration.
-        InvalidInputError: The time is malformed, in the past or more than a year away.
-    """
-    if duration is not None and until is not None:
-        raise UsageError("--for and --until cannot be used together")
-    if until is not None:
-        return parse_future_time("--until", until, now, modes.MAX_DURATION)
-    if duration is None:
-        return None
-    try:
-        parse_duration(duration)  # Unlike `--until`, this flag accepts only a duration.
-    except ValueError as error:
-        raise UsageError(f"--for: {error}") from error
-    return parse_future_time("--for", duration, now, modes.MAX_DURATION)
+def _find_pool_slots(cluster: Cluster, group: Group) -> list[Node]:
+    slots = [slot for slot in cluster.client.list(Node, group.namespace).items if slot.group == group.name]
+    if not slots:
+        raise CommandError(f'pool "{group.name}" has no machines. Run `{cluster.command("init")}` to add one.')
+    return slots
 
 
 def _named_actor(cluster: Cluster) -> Actor:

@@ -1,7 +1,6 @@
 """The `schedule` command, which shows a machine's schedule and can override it once."""
 
-from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Annotated, Final
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 from rich.console import Console
@@ -11,6 +10,7 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.actions import schedules
+from homelab_autoscaler.actions.times import parse_time
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (
     ContextOption,
@@ -37,16 +37,14 @@ from homelab_autoscaler.schedule.window import (
     next_change,
 )
 from homelab_autoscaler.slot.schedule_mode import allows_claims_outside_windows, effective_mode
+from homelab_autoscaler.util.typed_text import fold
 from homelab_autoscaler.views.times import describe_next_change, format_local_time
 
 if TYPE_CHECKING:
-    from zoneinfo import ZoneInfo
+    from datetime import datetime
 
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.cli.cluster import Cluster
-
-_VALID_YEARS: Final = range(1970, 2200)
-"""The years that `--at` accepts."""
 
 
 def schedule(
@@ -61,7 +59,7 @@ def schedule(
         str | None,
         typer.Option(
             metavar="TIME",
-            help="Start at this date or time in the schedule's time zone, for example 2026-12-24T18:00.",
+            help="Start at this date or time in the schedule's time zone, for example Monday or 2026-12-24.",
             show_default="now",
         ),
     ] = None,
@@ -112,13 +110,13 @@ def schedule(
     if outcome and isinstance(outcome.written, ScheduledMachine):
         machine = outcome.written
     calendar = schedules.require_calendar(machine)
-    shown_time = _parse_at_flag(at, calendar.zone) if at else now
+    shown_time = parse_time("--at", at, now, calendar.zone) if at else now
     if output:
         print_data(_schedule_json(machine, slot, calendar, shown_time), output)
     else:
         if outcome:
             if not follow:
-                outcome.messages.append(f"To undo this, run: {cluster.command('schedule', name, '--follow')}")
+                outcome.messages.append(f"To undo this, run: {cluster.command('schedule', fold(name), '--follow')}")
             print_outcome(outcome)
             typer.echo()
         _print_schedule(machine, slot, calendar, shown_time, now=None if at else now, days=days)
@@ -189,7 +187,7 @@ def _find_slot(cluster: Cluster, machine: ScheduledMachine) -> Node | None:
 
 def _find_scheduled_machine(cluster: Cluster, name: str) -> ScheduledMachine:
     """Return the ScheduledMachine with this name, or else the one that refers to the slot with this name."""
-    name = name.removeprefix("sm/")
+    name = fold(name).removeprefix("sm/")
     machines = cluster.search(ScheduledMachine)
     matches = [machine for machine in machines if machine.name == name] or sorted(
         (machine for machine in machines if machine.spec.slot_ref and machine.spec.slot_ref.name == name),
@@ -219,16 +217,6 @@ def _schedule_warnings(machine: ScheduledMachine) -> list[str]:
             "`homelab-autoscaler doctor` to check that the operator is running."
         )
     return messages
-
-
-def _parse_at_flag(text: str, zone: ZoneInfo) -> datetime:
-    try:
-        parsed = datetime.fromisoformat(text)
-    except ValueError:
-        parsed = None
-    if parsed is None or parsed.year not in _VALID_YEARS:
-        raise UsageError(f'--at: "{text}" is not a valid date. Use the format 2026-12-24 or 2026-12-24T18:00.')
-    return (parsed if parsed.tzinfo else parsed.replace(tzinfo=zone)).astimezone(UTC)
 
 
 app = single_command_app(schedule)

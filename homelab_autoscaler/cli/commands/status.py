@@ -37,6 +37,7 @@ from homelab_autoscaler.cli.program import for_terminal
 from homelab_autoscaler.slot.freeze import Freeze, FreezeCause, find_active_freeze
 from homelab_autoscaler.util.local_time import format_local
 from homelab_autoscaler.util.sorting import natural_key
+from homelab_autoscaler.util.typed_text import fold
 from homelab_autoscaler.views.base import to_json
 from homelab_autoscaler.views.demand import describe_unserved_pods, wake_on_demand_report
 from homelab_autoscaler.views.operator import why_operator_stopped
@@ -134,7 +135,7 @@ def _find_machine_or_pool(cluster: Cluster, name: str) -> Node | Group:
     try:
         machine = cluster.find_machine(name)
     except CommandError:
-        pools = [group for group in cluster.search(Group) if group.name == name]
+        pools = [group for group in cluster.search(Group) if group.name == fold(name)]
         if not pools:
             raise
         return cluster.select_one(name, pools)

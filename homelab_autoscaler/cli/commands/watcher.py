@@ -8,6 +8,7 @@ import typer
 from homelab_api import names
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.errors import UsageError
+from homelab_autoscaler.cli.help import ServerCommand
 from homelab_autoscaler.cli.logs import LogLevel, configure_logs
 from homelab_autoscaler.minimal_client import ServerConfigError, load_server_config
 from homelab_autoscaler.slot.allowed_probes import AllowedProbes
@@ -57,4 +58,4 @@ def watcher(
     process.run()
 
 
-app = single_command_app(watcher)
+app = single_command_app(watcher, ServerCommand)

@@ -9,7 +9,6 @@ from homelab_api.core import CoreNode, Lease
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.cli.errors import CommandError, UsageError
-from homelab_autoscaler.cli.help import did_you_mean
 from homelab_autoscaler.doctor.state import find_chart_autoscaler
 from homelab_autoscaler.install.lookup import find_operator_namespace, find_operator_nodes
 from homelab_autoscaler.install.permissions import LEADER_LEASE
@@ -25,6 +24,7 @@ from homelab_autoscaler.runtime import (
     get_or_none,
 )
 from homelab_autoscaler.util.sorting import natural_key
+from homelab_autoscaler.util.typed_text import did_you_mean
 from homelab_autoscaler.views.operator import is_lease_held
 
 if TYPE_CHECKING:

@@ -10,6 +10,7 @@ from virtual.pending_pods import create_pending_pod
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api.v2alpha1 import Call, NodeReclaim
+from homelab_autoscaler.actions.errors import InvalidInputError
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import modes as commands
 from homelab_autoscaler.cli.commands.modes import auto, off, on
@@ -54,10 +55,10 @@ def test_on_skips_off_reports_a_reclaimed_machine_and_boots_the_others(cluster, 
     cluster.client.create_json(NodeReclaim, body, NAMESPACE)
     cluster.run(5)
     with pytest.raises(CommandError, match=r"reclaimed cannot be powered on: it is reclaimed"):
-        on(pool="pool", wait=True)
+        on(pools=["pool"], wait=True)
     assert "skipped kept, because it is set to off" in capsys.readouterr().err
     assert requested(cluster) == {"free": {Call.MANUAL}}
-    auto(pool="pool", wait=True)
+    auto(pools=["pool"], wait=True)
     assert (cluster.commands("free"), cluster.commands("kept")) == (["on", "off"], [])
     assert StoredRequests.read(cluster.slot("kept")).off == Off()
 
@@ -92,7 +93,7 @@ def test_on_applies_after_a_timed_off_has_ended(cluster):
     add_machines(cluster, "m")
     off(["m"], duration="5s")
     cluster.run(5)
-    on(pool="pool")
+    on(pools=["pool"])
     assert current_mode(cluster.slot(), cluster.clock.now()) == ("on", None)
 
 
@@ -100,7 +101,7 @@ def test_off_with_wait_fails_if_a_machine_keeps_its_own_on(cluster):
     add_machines(cluster, "kept", "other")
     on(["kept"])
     with pytest.raises(CommandError, match=r"skipped kept, because it is set to on .* `homelab-autoscaler off kept`"):
-        off(pool="pool", wait=True)
+        off(pools=["pool"], wait=True)
     assert current_mode(cluster.slot("other"), cluster.clock.now()) == ("off", None)
 
 
@@ -108,7 +109,7 @@ def test_off_with_wait_fails_if_a_machine_keeps_its_own_on(cluster):
 def test_pool_command_leaves_an_unreadable_mode(cluster, capsys, command):
     add_machines(cluster, "m")
     cluster.annotate(cluster.slot(), {StoredRequests.annotation: '{"off":'})
-    command(pool="pool")
+    command(pools=["pool"])
     assert "skipped m" in capsys.readouterr().err
     assert cluster.slot().metadata.annotations[StoredRequests.annotation] == '{"off":'
 
@@ -123,10 +124,10 @@ def test_auto_leaves_machines_on_for_pods_schedules_and_the_autoscaler(cluster):
     create_pending_pod(cluster.client, "job", NAMESPACE, nodeName="node-woken")
     cluster.run(5)
     before = requested(cluster)
-    on(pool="pool", wait=True)
+    on(pools=["pool"], wait=True)
     cluster.run(5)
     assert requested(cluster) == {name: sources | {Call.MANUAL} for name, sources in before.items()}
-    auto(pool="pool", wait=True)
+    auto(pools=["pool"], wait=True)
     cluster.run(30)
     assert requested(cluster) == before
     assert [cluster.commands(name) for name in before] == [["on"]] * 3
@@ -135,16 +136,16 @@ def test_auto_leaves_machines_on_for_pods_schedules_and_the_autoscaler(cluster):
 
 def test_for_and_until_cannot_be_combined(cluster):
     add_machines(cluster, "m")
-    with pytest.raises(UsageError, match="cannot be used together"):
-        on(pool="pool", duration="2h", until="18:00")
+    with pytest.raises(InvalidInputError, match="cannot be combined"):
+        on(pools=["pool"], duration="2h", until="18:00")
 
 
 def test_auto_ends_on_after_a_failed_boot(cluster):
     add_machines(cluster, "m")
     cluster.set_power_script("on", "m", code=1, commands_sent=0)
-    on(pool="pool")
+    on(pools=["pool"])
     cluster.until("claimed again", lambda: len(cluster.claims()) > 1, step=5)
-    auto(pool="pool")
+    auto(pools=["pool"])
     cluster.set_power_script("on", "m", code=0, commands_sent=1)
     cluster.run(400)
     assert (requested(cluster), cluster.power()) == ({}, "off")
@@ -156,18 +157,18 @@ def test_auto_ends_on_after_a_failed_boot(cluster):
 def test_auto_ends_on_during_or_after_a_power_cut(cluster, is_restored):
     cluster.apply_group(ups={**UPS_SPEC, "resumeAfter": "10s"})
     add_machines(cluster, "m")
-    on(pool="pool", wait=True)
+    on(pools=["pool"], wait=True)
     cluster.ups.report(LOW_BATTERY)
     cluster.until("shed", lambda: not any(entry.holds_machine for entry in cluster.claims()), step=5)
     cluster.ups.report(MAINS)
     if is_restored:
         cluster.until("restored", lambda: requested(cluster), step=5)
-    auto(pool="pool")
+    auto(pools=["pool"])
     cluster.run(60)
     assert requested(cluster) == {}
 
 
-@pytest.mark.parametrize("arguments", [{}, {"machines": ["m"], "pool": "pool"}, {"pool": "pool", "force": True}])
+@pytest.mark.parametrize("arguments", [{}, {"machines": ["m"], "pools": ["pool"]}, {"pools": ["pool"], "force": True}])
 def test_ambiguous_arguments_are_rejected(arguments):
     with pytest.raises(UsageError):
         off(**arguments)
@@ -177,8 +178,8 @@ def test_pool_modes_include_standalone_machines_and_leave_an_untested_machine_on
     add_machines(cluster, "new", on=True)
     cluster.annotate(cluster.slot("new"), StoredRequests(untested=True).to_annotation())
     cluster.add_standalone_machine("nas")
-    on(pool="pool")
+    on(pools=["pool"])
     assert [current_mode(cluster.slot(name), cluster.time.now())[0] for name in ("nas", "new")] == ["on", "on"]
-    auto(pool="pool")
+    auto(pools=["pool"])
     cluster.run(200)
     assert (cluster.commands("new"), requested(cluster)) == ([], {"new": {Call.POWER_TEST}})

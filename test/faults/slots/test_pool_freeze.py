@@ -150,7 +150,7 @@ def test_freeze_and_unfreeze_commands_change_pools(cluster, monkeypatch, capsys)
     claim = cluster.create_claim()
     cluster.set_power_script("on", "m", seconds=30)
     cluster.run(5)
-    cli_freeze.freeze(until="90m", reason="new breaker")
+    cli_freeze.freeze(duration="90m", reason="new breaker")
     lines, stderr = printed()
     assert [line.split(" until ")[0] for line in lines] == ['pool "other" frozen', 'pool "pool" frozen']
     assert all(" Mar " in line and line.endswith(", for 1h30m") for line in lines)
@@ -158,7 +158,7 @@ def test_freeze_and_unfreeze_commands_change_pools(cluster, monkeypatch, capsys)
     cluster.run(5)
     assert "new breaker" in frozen_condition(cluster).message
     frozen_since = Freeze.read(cluster.get(Group, "pool")).since
-    cli_freeze.freeze(["pool"], until="2h")
+    cli_freeze.freeze(["pool"], duration="2h")
     assert Freeze.read(cluster.get(Group, "pool")).since == frozen_since, "extending a freeze keeps its start time"
     cluster.run(5)
     capsys.readouterr()
@@ -175,7 +175,7 @@ def test_freeze_and_unfreeze_commands_change_pools(cluster, monkeypatch, capsys)
     cluster.run(5)
     assert frozen_condition(cluster) is None
     with pytest.raises(CommandError, match=r'pool "rack" not found\. Available: other, pool'):
-        cli_freeze.freeze(["rack"], until="90m")
+        cli_freeze.freeze(["rack"], duration="90m")
 
 
 @pytest.mark.slow

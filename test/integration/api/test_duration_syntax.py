@@ -13,7 +13,7 @@ from homelab_api.meta import format_duration, parse_duration
 from homelab_api.schema import DURATION_FIX, DURATION_PATTERN, DURATION_RULE
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.actions.schedules import parse_extension
-from homelab_autoscaler.actions.times import parse_future_time
+from homelab_autoscaler.actions.times import parse_end, parse_past_time
 from homelab_autoscaler.cli.app import app
 from homelab_autoscaler.cli.output.status_table import format_age
 from homelab_autoscaler.cli.settings_flags import env_var_name, parse_seconds, read_settings
@@ -28,10 +28,12 @@ from homelab_autoscaler.web.controls.bodies import FreezeBody
 ROOT = Path(__file__).parents[3]
 NOW, YEAR = datetime(2026, 1, 1, tzinfo=UTC), timedelta(days=365)
 SECONDS = {"90s": 90, "10m": 600, "1h30m": 5400, "1d": 86400, ".5d": 43200, "1h0.5d": 46800, "60000000µs": 60}
+TYPED_SECONDS = {"3 hours": 10800, "90min": 5400, " 1H\N{NO-BREAK SPACE}30M\n": 5400, "1,5 h": 5400}
 DURATION_NAME = re.compile(r"(?i)(timeout|duration|interval|period|delay|deadline|after|for|ttl|time)$")
 INPUTS = {
     "flags": lambda text: timedelta(seconds=parse_seconds("--timeout", text)),
-    "--for and --until": lambda text: parse_future_time("--for", text, NOW, YEAR) - NOW,
+    "--for": lambda text: parse_end(text, None, NOW, YEAR) - NOW,
+    "--since": lambda text: NOW - parse_past_time("--since", text, NOW),
     "--extend": lambda text: parse_extension("--extend", text),
     "annotations": read_duration,
     "schedules": lambda text: duration_or_default(text, YEAR),
@@ -47,12 +49,17 @@ def test_input_reads_every_form(name):
     assert {text: INPUTS[name](text).total_seconds() for text in SECONDS} == SECONDS
 
 
-@pytest.mark.parametrize("text", SECONDS)
-def test_every_setting_reads_every_form(monkeypatch, text):
+@pytest.mark.parametrize("name", sorted(INPUTS.keys() - {"annotations"}))
+def test_input_that_people_type_reads_words_and_spaces(name):
+    assert {text: INPUTS[name](text).total_seconds() for text in TYPED_SECONDS} == TYPED_SECONDS
+
+
+@pytest.mark.parametrize(("text", "seconds"), (SECONDS | TYPED_SECONDS).items())
+def test_every_setting_reads_every_form(monkeypatch, text, seconds):
     names = [name for name, field in CONFIGURABLE.items() if is_duration(field) or DURATION_NAME.search(name)]
     for name in names:
         monkeypatch.setenv(env_var_name(name), text)
-    assert set(read_settings({}).model_dump(include=set(names)).values()) == {SECONDS[text]}
+    assert set(read_settings({}).model_dump(include=set(names)).values()) == {seconds}
 
 
 @pytest.mark.parametrize("text", ["10m", "2h10m", "3d4h", "14d"])

@@ -51,6 +51,8 @@ def parse_hour_numbers(*texts):
     ("texts", "found"),
     [
         (["mon"], "0"),
+        (["Monday", "TUES", "Thursdays"], "013"),
+        (["Mon\N{EN DASH}Wed", "Saturday to\N{NO-BREAK SPACE}Sunday"], "01256"),
         (["mon-fri"], "01234"),
         (["fri-mon"], "0456"),
         (["sun-sat"], "0123456"),
@@ -132,18 +134,24 @@ def with_exception(first, last=""):
     return with_schedule(windows=[{"from": "08:00", "to": "08:30"}], exceptions=[{"from": first, "to": last}])
 
 
+def test_times_and_dates_as_typed_mean_the_same_as_the_clean_forms():
+    def parse(start, end, first, last):
+        windows, exceptions = [{"from": start, "to": end}], [{"from": first, "to": last}]
+        calendar = parse_schedule(with_schedule(windows=windows, exceptions=exceptions).schedule)
+        return calendar.windows, [(days.first, days.last, days.yearly) for days in calendar.exceptions]
+
+    assert parse("7am", "5:30 PM", "Dec 24", "2 Jan") == parse("07:00", "17:30", "12-24", "01-02")
+    assert parse("noon", "midnight", "24.12.2026", "2027-1-2") == parse("12:00", "24:00", "2026-12-24", "2027-01-02")
+    with pytest.raises(ValueError, match="can mean two dates: use YYYY-MM-DD"):
+        parse("7am", "8am", "01/02/2027", "")
+
+
 INVALID_SCHEDULES = {
-    "full day name": (
-        with_schedule(daysOfWeek=["sat", "Monday"], hoursOfDay=["9"]),
+    "misspelled day": (
+        with_schedule(daysOfWeek=["sat", "Mnday"], hoursOfDay=["9"]),
         "daysOfWeek[1]",
-        "Monday",
-        'use "mon"',
-    ),
-    "capitals": (
-        with_schedule(daysOfWeek=["MON-Fri"], hoursOfDay=["9"]),
-        "daysOfWeek[0]",
-        "MON-Fri",
-        'use "mon-fri"',
+        "Mnday",
+        "such as mon-fri",
     ),
     "range with three parts": (
         with_schedule(daysOfWeek=["a-b-c"], hoursOfDay=["9"]),
