@@ -44,6 +44,7 @@ JOB_NAME_TAKEN: Final = "JobNameTaken"
 JOB_CANNOT_START: Final = "JobCannotStart"
 MACHINE_RECLAIMED: Final = "MachineReclaimed"
 MACHINE_RETURNED: Final = "MachineReturned"
+PODS_CAME_BACK: Final = "PodsCameBack"
 STILL_RECLAIMED: Final = "StillReclaimed"
 POWER_KNOWN: Final = "PowerKnown"  # The condition PowerUnknown has ended.
 POWERED_ON_BY_OWNER: Final = "PoweredOnByOwner"

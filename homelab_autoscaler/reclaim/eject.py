@@ -20,10 +20,12 @@ from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.meta import join_first
 from homelab_api.v2alpha1 import Reason, ReclaimCondition
+from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.drain.volumes import VolumeReader
 from homelab_autoscaler.lifecycle.node.patches import reclaim_patch
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
+from homelab_autoscaler.reclaim.replacements import ReplacementLimit, describe_spared
 from homelab_autoscaler.reclaim.steps import Step, StepRunner, is_stale_read
 from homelab_autoscaler.runtime import ApiError, InvalidError
 
@@ -86,6 +88,7 @@ class Ejector:
         self,
         snapshot: SlotSnapshot,
         steps: StepRunner,
+        limit: ReplacementLimit,
         *,
         request_id: str,
         reason: str,
@@ -97,6 +100,7 @@ class Ejector:
         Args:
             snapshot: The reclaimed slot.
             steps: Collects the errors of the steps.
+            limit: Spares the pods that keep coming back.
             request_id: Identifies the reclaim request, so that a schedule is disabled only once per request.
             reason: Why the machine is reclaimed.
             disable_schedules: Whether to disable the slot's schedules.
@@ -109,7 +113,7 @@ class Ejector:
                 node = self._agent_config.remove(node)
         # NoExecute would also evict the manager's own pod, so it is set only at the end of the ejection.
         node = self._taint(node, "NoSchedule", steps)
-        pods = self._delete_pods(node, steps, include_own_pod=False)
+        pods = self._delete_pods(node, steps, limit, include_own_pod=False)
         for claim in snapshot.claims:
             if claim.active:
                 with steps.attempt(Step.FAIL_CLAIMS):
@@ -129,7 +133,7 @@ class Ejector:
         conditions = (
             _progress_condition(ReclaimCondition.JOBS_STOPPED, job_pods, steps, timed_out=timed_out),
             *([] if snapshot.slot.spec.probe else [_cordoned_condition(node, steps)]),
-            _progress_condition(ReclaimCondition.PODS_GONE, pods, steps, timed_out=timed_out),
+            _pods_condition(pods, limit, steps, timed_out=timed_out),
         )
         return EjectProgress(done, timed_out, conditions)
 
@@ -151,6 +155,7 @@ class Ejector:
                 self.eject(
                     snapshot,
                     steps,
+                    ReplacementLimit(None),
                     request_id=request.identity,
                     reason=request.reason,
                     disable_schedules=True,
@@ -158,7 +163,9 @@ class Ejector:
                 )
             raise
 
-    def keep_empty(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner) -> list[Condition]:
+    def keep_empty(
+        self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner, limit: ReplacementLimit
+    ) -> list[Condition]:
         """Keep Jobs and pods off an ejected machine, even if its node was recreated or manually uncordoned.
 
         This also deletes the manager's own pod.
@@ -168,7 +175,7 @@ class Ejector:
         """
         self._delete_power_jobs(snapshot, steps)
         node = self._taint(snapshot.node, "NoExecute", steps)
-        pods = self._delete_pods(node, steps, include_own_pod=True)
+        pods = self._delete_pods(node, steps, limit, include_own_pod=True)
         fulfilled = {entry.type for entry in reclaim.status.conditions if entry.status == "True"}
         conditions = []
         if ReclaimCondition.JOBS_STOPPED not in fulfilled:
@@ -176,9 +183,9 @@ class Ejector:
             conditions.append(_progress_condition(ReclaimCondition.JOBS_STOPPED, job_pods, steps, timed_out=True))
         if node is not None or not (snapshot.slot.spec.probe or ReclaimCondition.CORDONED in fulfilled):
             conditions.append(_cordoned_condition(node, steps))
-        if ReclaimCondition.PODS_GONE not in fulfilled:
+        if limit.spared or ReclaimCondition.PODS_GONE not in fulfilled:
             pods += self._attached_volumes(node, steps)
-            conditions.append(_progress_condition(ReclaimCondition.PODS_GONE, pods, steps, timed_out=True))
+            conditions.append(_pods_condition(pods, limit, steps, timed_out=True))
         return conditions
 
     def forget(self, request_id: str) -> None:
@@ -212,11 +219,13 @@ class Ejector:
                     raise
         return node
 
-    def _delete_pods(self, node: CoreNode | None, steps: StepRunner, *, include_own_pod: bool) -> list[str]:
+    def _delete_pods(
+        self, node: CoreNode | None, steps: StepRunner, limit: ReplacementLimit, *, include_own_pod: bool
+    ) -> list[str]:
         """Delete the node's pods, and return those that are known to remain."""
 
         def is_spared(pod: Pod) -> bool:
-            return not include_own_pod and self._deps.protection.is_own_pod(pod)
+            return (not include_own_pod and self._deps.protection.is_own_pod(pod)) or limit.spare_or_count(pod)
 
         if node is not None:
             with steps.attempt(Step.DELETE_PODS):
@@ -246,6 +255,12 @@ def _cordoned_condition(node: CoreNode | None, steps: StepRunner) -> Condition:
     if steps.failed(Step.CORDON) and reclaim_patch(node, "NoSchedule"):
         return new_condition(ReclaimCondition.CORDONED, False, "StepFailed", steps.describe_failures(Step.CORDON))
     return new_condition(ReclaimCondition.CORDONED, True, "Cordoned")
+
+
+def _pods_condition(remaining: list[str], limit: ReplacementLimit, steps: StepRunner, *, timed_out: bool) -> Condition:
+    if limit.spared:
+        return new_condition(ReclaimCondition.PODS_GONE, False, events.PODS_CAME_BACK, describe_spared(limit.spared))
+    return _progress_condition(ReclaimCondition.PODS_GONE, remaining, steps, timed_out=timed_out)
 
 
 def _progress_condition(

@@ -307,5 +307,5 @@ class ReclaimCondition(ConditionType):
     READY = "Ready", Polarity.NEUTRAL
     JOBS_STOPPED = "JobsStopped", Polarity.NEUTRAL
     CORDONED = "Cordoned", Polarity.NEUTRAL
-    PODS_GONE = "PodsGone", Polarity.NEUTRAL
+    PODS_GONE = "PodsGone", Polarity.NEUTRAL, "PodsCameBack"
     LEFT_CLUSTER = "LeftCluster", Polarity.NOTICE_UNLESS_TRUE, "JobCannotStart", "GivenUp"

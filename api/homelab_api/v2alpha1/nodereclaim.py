@@ -3,7 +3,7 @@
 The operator does not power a machine on or off while a NodeReclaim exists for its slot. See docs/design/reclaim.md.
 """
 
-from typing import Annotated, ClassVar, override
+from typing import Annotated, ClassVar, Final, override
 
 from pydantic import Field
 
@@ -13,6 +13,9 @@ from homelab_api.partial import Spec, TolerantObject
 from homelab_api.schema import Bounds, CelRule, immutable
 from homelab_api.v2alpha1.enums import ReclaimPhase, ReclaimSource
 from homelab_api.v2alpha1.nodeclaim import SlotRef
+
+MAX_DELETED_REPLACEMENTS: Final = 220
+"""Two entries for each pod of a full node."""
 
 
 class NodeReclaimSpec(Spec):
@@ -34,6 +37,15 @@ class NodeReclaimSpec(Spec):
     """Name of the slot's ScheduledMachine, if it has one."""
 
 
+class DeletedReplacement(KubeModel):
+    """A pod that came to the node during the reclaim, and that the operator deleted."""
+
+    workload: Annotated[str, Bounds(max_length=100)] = ""
+    """UID of the pod's controller, or else the pod's namespace and name."""
+    pod_uid: Annotated[str, Bounds(max_length=64)] = ""
+    """UID of the pod."""
+
+
 class NodeReclaimStatus(KubeModel):
     """Progress of a reclaim."""
 
@@ -43,6 +55,10 @@ class NodeReclaimStatus(KubeModel):
     """Name of the machine's Kubernetes node."""
     conditions: Conditions = Field(default_factory=list)
     """Conditions of the reclaim."""
+    deleted_replacements: Annotated[list[DeletedReplacement], Bounds(max_items=MAX_DELETED_REPLACEMENTS)] = Field(
+        default_factory=list
+    )
+    """Deleted pods that came despite the cordon. A workload that is listed twice keeps its next pods."""
     observed_generation: int | None = None
     """Generation of the spec that this status describes."""
 

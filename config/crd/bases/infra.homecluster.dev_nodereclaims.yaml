@@ -151,6 +151,22 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 maxItems: 32
+              deletedReplacements:
+                description: Deleted pods that came despite the cordon. A workload that is listed twice keeps its
+                  next pods.
+                type: array
+                items:
+                  type: object
+                  properties:
+                    workload:
+                      description: UID of the pod's controller, or else the pod's namespace and name.
+                      type: string
+                      maxLength: 100
+                    podUid:
+                      description: UID of the pod.
+                      type: string
+                      maxLength: 64
+                maxItems: 220
               observedGeneration:
                 description: Generation of the spec that this status describes.
                 type: integer

@@ -28,6 +28,7 @@ from homelab_autoscaler.formats.version import awaits_conversion
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.rules.holds import keep_for
 from homelab_autoscaler.reclaim.leave_job import LeaveJobResult, LeaveJobRunner
+from homelab_autoscaler.reclaim.replacements import ReplacementLimit
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.reclaim.restore import Restorer, end_reclaim
 from homelab_autoscaler.reclaim.steps import Step, StepRunner
@@ -144,11 +145,12 @@ class ReclaimReconciler:
         # Schedules stay enabled if the owner only powered the machine on, because a window may end that kind of
         # reclaim. They also stay enabled if the machine was returned, which deletes the NodeReclaim.
         disable_schedules = not by_power_button and not reclaim.deleting
+        limit = ReplacementLimit(reclaim)
         progress = self._ejector.eject(
-            snapshot, steps, request_id=request_id, reason=reason, disable_schedules=disable_schedules
+            snapshot, steps, limit, request_id=request_id, reason=reason, disable_schedules=disable_schedules
         )
         if not progress.done:
-            self._update_status(reclaim, ReclaimPhase.EJECTING, snapshot, progress.conditions, steps)
+            self._update_status(reclaim, ReclaimPhase.EJECTING, snapshot, progress.conditions, steps, limit=limit)
             return Result(requeue_after=_POLL_INTERVAL)
         is_complete = not steps.failed(Step.DISABLE_SCHEDULE, Step.RECORD)
         # The node's annotations may already belong to a newer request, which must be kept.
@@ -157,12 +159,12 @@ class ReclaimReconciler:
             with steps.attempt(Step.CLEAR_REQUEST):
                 clear_request(self._deps.client, snapshot.node)
         phase = ReclaimPhase.HELD if is_complete else ReclaimPhase.EJECTING
-        self._update_status(reclaim, phase, snapshot, progress.conditions, steps)
+        self._update_status(reclaim, phase, snapshot, progress.conditions, steps, limit=limit)
         if not is_complete or steps.failed(Step.CLEAR_REQUEST, Step.UPDATE_STATUS):
             if reclaim.deleting or (steps.has_transient_error and not progress.timed_out):
                 return Result()
             leave = self._run_leave_job(snapshot, reclaim, steps)  # It does not wait for a step that keeps failing.
-            self._update_status(reclaim, phase, snapshot, [*progress.conditions, *leave.conditions], steps)
+            self._update_status(reclaim, phase, snapshot, [*progress.conditions, *leave.conditions], steps, limit=limit)
             return Result(requeue_after=_seconds_until(leave.requeue_at, snapshot.now))
         self._ejector.forget(request_id)
         message = f"the owner reclaimed the machine: {reason}"
@@ -185,9 +187,10 @@ class ReclaimReconciler:
             if ends_at is not None and snapshot.now >= ends_at:
                 end_reclaim(self._deps.client, reclaim)
                 return Result()
-        conditions = self._ejector.keep_empty(snapshot, reclaim, steps)
+        limit = ReplacementLimit(reclaim)
+        conditions = self._ejector.keep_empty(snapshot, reclaim, steps, limit)
         leave = self._run_leave_job(snapshot, reclaim, steps)
-        self._update_status(reclaim, ReclaimPhase.HELD, snapshot, [*conditions, *leave.conditions], steps)
+        self._update_status(reclaim, ReclaimPhase.HELD, snapshot, [*conditions, *leave.conditions], steps, limit=limit)
         reclaimed_at = reclaim.metadata.creation_timestamp or snapshot.now
         if snapshot.now >= reclaimed_at + _REMINDER_INTERVAL:
             message = (
@@ -249,6 +252,8 @@ class ReclaimReconciler:
         snapshot: SlotSnapshot,
         changes: Iterable[Condition],
         steps: StepRunner,
+        *,
+        limit: ReplacementLimit | None = None,
     ) -> None:
         if failures := steps.describe_failures():
             ready = new_condition(ReclaimCondition.READY, False, "StepFailed", f"The operator {failures}.")
@@ -263,8 +268,13 @@ class ReclaimReconciler:
             "conditions": [entry.to_json() for entry in merged],
             "observedGeneration": reclaim.metadata.generation,
         }
+        if limit is not None and limit.deletions:
+            status["deletedReplacements"] = [entry.to_json() for entry in limit.deletions]
         with steps.attempt(Step.UPDATE_STATUS):
             self._deps.client.patch_status(reclaim, status)
+            for entry in merged:
+                if entry.reason == events.PODS_CAME_BACK and entry not in reclaim.status.conditions:
+                    self._deps.recorder.event(snapshot.slot, "Warning", entry.reason, entry.message)
 
 
 def _button_reclaim_end(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:

@@ -122,15 +122,15 @@ def find_evicted_once(snapshot: SlotSnapshot, pods: Sequence[Pod], started_at: d
         may_return = drain_toleration(pod) or (
             is_cordoned and (pod.metadata.creation_timestamp or started_at) >= started_at
         )
-        if may_return and not pod.deleting and _workload_id(pod) not in known:
-            siblings = (other.uid for other in pods if _workload_id(other) == _workload_id(pod))
-            uids |= dict.fromkeys((*siblings, _workload_id(pod)))
+        if may_return and not pod.deleting and workload_id(pod) not in known:
+            siblings = (other.uid for other in pods if workload_id(other) == workload_id(pod))
+            uids |= dict.fromkeys((*siblings, workload_id(pod)))
     return tuple(uids)[:_MAX_EVICTED_ONCE]
 
 
 def find_replacements(pods: Sequence[Pod], evicted_once: Sequence[str]) -> dict[str, str]:
     """Return why each replacement is not evicted, by UID. Evicting it again and again would never end the drain."""
-    returned = (pod for pod in pods if _workload_id(pod) in evicted_once and pod.uid not in evicted_once)
+    returned = (pod for pod in pods if workload_id(pod) in evicted_once and pod.uid not in evicted_once)
     return {pod.uid: describe_return(pod) for pod in returned if not pod.deleting}
 
 
@@ -145,7 +145,7 @@ def drain_toleration(pod: Pod) -> str:
     return describe_drain_toleration(parse_tolerations(pod.spec.tolerations))
 
 
-def _workload_id(pod: Pod) -> str:
+def workload_id(pod: Pod) -> str:
     """Return what a pod shares with its replacement: its controller's UID, or else its name."""
     return owner_uid(pod) if pod.metadata.controller_owner() else f"{pod.namespace}/{pod.name}"[-_MAX_ID_LENGTH:]
 

@@ -26,9 +26,10 @@ from homelab_api.fivespot.v1beta1 import ANNOTATION_ABANDON, MachineCondition, M
 from homelab_api.meta import format_time
 from homelab_autoscaler.lifecycle.drain.eviction import is_node_empty
 from homelab_autoscaler.lifecycle.node.patches import drain_patch, is_unschedulable
+from homelab_autoscaler.phase.usable import drain_taint_time
 from homelab_autoscaler.runtime import ApiError, MergePatch, NotFoundError
 from homelab_autoscaler.schedule.backend.base import BackendResult, RemovalCause
-from homelab_autoscaler.schedule.backend.capi.drain import advance_drain
+from homelab_autoscaler.schedule.backend.capi.drain import advance_drain, came_back
 from homelab_autoscaler.schedule.backend.capi.lookup import POLL_INTERVAL, describe_pause
 from homelab_autoscaler.schedule.backend.capi.node import with_uid_annotation
 from homelab_autoscaler.schedule.backend.capi.objects import (
@@ -272,9 +273,13 @@ class MachineDeleter:
             self._delete(capi_machine)
         finally:
             if objects.node is not None:
-                cluster = objects.location.cluster
+                cluster, cordoned_at = objects.location.cluster, drain_taint_time(objects.node)
                 with _best_effort("cannot delete the pods of the machine"):
-                    cluster.evictor.eject(objects.node, cluster.protection.is_own_pod, self._force_after)
+                    cluster.evictor.eject(
+                        objects.node,
+                        lambda pod: cluster.protection.is_own_pod(pod) or came_back(pod, cordoned_at),
+                        self._force_after,
+                    )
 
     def _patch(self, capi_machine: Unstructured, changes: JsonObject) -> Unstructured:
         """Apply these changes to the Machine's annotations, remove its timeouts, and return it."""

@@ -4,6 +4,7 @@ Cluster API skips its pre-drain hooks, its drain and its wait for volumes unless
 or an externally managed control plane. See https://cluster-api.sigs.k8s.io/tasks/automated-machine-management/machine_deletions
 """
 
+from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import VolumeAttachment
@@ -11,6 +12,7 @@ from homelab_api.meta import join_first
 from homelab_autoscaler.lifecycle.drain.eviction import is_overdue
 from homelab_autoscaler.lifecycle.drain.policy import describe_return, drain_toleration
 from homelab_autoscaler.lifecycle.drain.volumes import VolumeReader
+from homelab_autoscaler.phase.usable import drain_taint_time
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.schedule.backend.capi.objects import SKIP_DETACH, SKIP_DRAIN, pre_drain_hooks
 
@@ -22,6 +24,15 @@ if TYPE_CHECKING:
     from homelab_autoscaler.schedule.backend.capi.discovery import Unstructured
 
 _MAX_LISTED: Final = 3
+_CORDON_MARGIN: Final = timedelta(seconds=20)
+"""A pod that arrives this soon after a cordon may have been scheduled before the cordon took effect."""
+
+
+def came_back(pod: Pod, cordoned_at: datetime | None) -> bool:
+    """Return whether the pod has come to the node despite its cordon, so that its replacement would too."""
+    if cordoned_at is None or pod.deleting or not pod.metadata.controller_owner():
+        return False
+    return pod.was_scheduled_after(cordoned_at if drain_toleration(pod) else cordoned_at + _CORDON_MARGIN)
 
 
 def advance_drain(cluster: NodeCluster, machine: Unstructured, node: CoreNode, now: datetime) -> str:
@@ -51,8 +62,8 @@ def _evict(cluster: NodeCluster, machine: Unstructured, node: CoreNode, now: dat
     pods = [pod for pod in remaining if _behavior(pod) != "skip" and not (node.status_unknown and is_overdue(pod, now))]
     if evictable := [pod for pod in pods if _behavior(pod) != "waitcompleted"]:
         since = machine.metadata.deletion_timestamp or now
-        returned = (pod for pod in evictable if drain_toleration(pod) and pod.was_scheduled_after(since))
-        kept = {pod.uid: describe_return(pod) for pod in returned if pod.metadata.controller_owner()}
+        cordoned_at = max(since, drain_taint_time(node) or since)
+        kept = {pod.uid: describe_return(pod) for pod in evictable if came_back(pod, cordoned_at)}
         progress = cluster.evictor.step(node.name, evictable, since, kept)
         return join_first(progress.blocking_pods, _MAX_LISTED, "; ") or "waiting for pods to terminate"
     if pods:

@@ -18,16 +18,19 @@ from homelab_api.fivespot.v1beta1 import MachineCondition, MachineReason
 from homelab_api.meta import format_time
 from homelab_autoscaler.lifecycle.node.patches import reclaim_patch
 from homelab_autoscaler.reclaim.auto_return import new_capi_reclaim_status, with_disabled_generation
+from homelab_autoscaler.reclaim.replacements import describe_spared
 from homelab_autoscaler.reclaim.request import clear_request, set_request_time
 from homelab_autoscaler.reclaim.steps import Step, StepRunner
 from homelab_autoscaler.schedule.backend.base import BackendResult, RemovalCause, RemovalRequest
+from homelab_autoscaler.schedule.backend.capi.drain import came_back
 from homelab_autoscaler.schedule.backend.capi.node import with_uid_annotation
 from homelab_autoscaler.slot.reclaim_request import ReclaimRequest, read_reclaim_request
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
     from datetime import datetime
 
-    from homelab_api.core import CoreNode
+    from homelab_api.core import CoreNode, Pod
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
     from homelab_autoscaler.runtime import Client, Clock
@@ -86,13 +89,13 @@ class CapiReclaimer:
         steps = StepRunner(self._clock)
         record = scheduled_machine.status.reclaim
         if record is None or not _is_recorded(scheduled_machine, request):
-            return self._record(scheduled_machine, location, node, request, steps, now=now)
+            return self._record(scheduled_machine, objects, node, request, steps, now=now)
         self._recording.discard(scheduled_machine.uid)
         record = with_disabled_generation(scheduled_machine, record)
         # `disabled_generation` is set once the schedule shows that it was disabled. Never disable it a second time,
         # because a user returns the machine by enabling it.
-        self._eject(
-            scheduled_machine, location, node, request, steps, disable_schedule=record.disabled_generation is None
+        spared = self._eject(
+            scheduled_machine, objects, node, request, steps, disable_schedule=record.disabled_generation is None
         )
         result = BackendResult(done=False)
         with steps.attempt(Step.LEAVE):
@@ -118,12 +121,12 @@ class CapiReclaimer:
             and not steps.failed(Step.CORDON, Step.DISABLE_SCHEDULE, Step.CLEAR_REQUEST)
         ):
             return BackendResult(reclaim=record.model_copy(update={"handled_at": now}))
-        return _unfinished(replace(result, reclaim=record), steps, now)
+        return _unfinished(replace(result, reclaim=record), steps, now, spared)
 
     def _record(
         self,
         scheduled_machine: ScheduledMachine,
-        location: NodeLocation,
+        objects: CapiObjects,
         node: CoreNode | None,
         request: ReclaimRequest,
         steps: StepRunner,
@@ -134,12 +137,12 @@ class CapiReclaimer:
         if not request.has_timestamp and node is not None:
             # The timestamp tells this request apart from later ones, so set it before recording the request.
             with steps.attempt(Step.RECORD):
-                set_request_time(location.cluster.node_writer, node, now)
+                set_request_time(objects.location.cluster.node_writer, node, now)
                 return BackendResult(done=False, requeue_at=now)
             if not steps.describe_failures():  # The node has changed since it was read.
                 return _unfinished(BackendResult(), steps, now)
         if scheduled_machine.uid in self._recording:
-            self._eject(scheduled_machine, location, node, request, steps, disable_schedule=True)
+            self._eject(scheduled_machine, objects, node, request, steps, disable_schedule=True)
         self._recording.add(scheduled_machine.uid)
         if not request.has_timestamp and node is not None:
             request = replace(request, requested_at=format_time(now))
@@ -149,14 +152,25 @@ class CapiReclaimer:
     def _eject(
         self,
         scheduled_machine: ScheduledMachine,
-        location: NodeLocation,
+        objects: CapiObjects,
         node: CoreNode | None,
         request: ReclaimRequest,
         steps: StepRunner,
         *,
         disable_schedule: bool,
-    ) -> None:
-        """Remove the agent, cordon the node, delete its pods and disable the schedule."""
+    ) -> list[Pod]:
+        """Remove the agent, cordon the node, delete its pods and disable the schedule. Return pods that came back."""
+        location = objects.location
+        # The node is cordoned before the first object is deleted.
+        cordoned_at = min(filter(None, (obj.metadata.deletion_timestamp for _, obj in objects.owned)), default=None)
+        spared: list[Pod] = []
+
+        def is_kept(pod: Pod) -> bool:
+            if came_back(pod, cordoned_at):
+                spared.append(pod)
+                return True
+            return location.cluster.protection.is_own_pod(pod)
+
         if node is not None:
             with steps.attempt(Step.REMOVE_AGENT):
                 node = location.cluster.agent_config.remove(node)
@@ -164,15 +178,14 @@ class CapiReclaimer:
                 patch = with_uid_annotation(node, scheduled_machine, reclaim_patch(node, "NoSchedule"))
                 node = location.cluster.node_writer.cordon(node, patch)
             with steps.attempt(Step.DELETE_PODS):
-                location.cluster.evictor.eject(
-                    node, keep=location.cluster.protection.is_own_pod, force_after=self._force_after
-                )
+                location.cluster.evictor.eject(node, keep=is_kept, force_after=self._force_after)
         if disable_schedule:
             with steps.attempt(Step.DISABLE_SCHEDULE):
                 self._disabler.disable(scheduled_machine, request.identity, request.reason)
         if node is not None and steps.failed(Step.DELETE_PODS):
             with steps.attempt(Step.CORDON):  # Let Kubernetes remove the pods instead.
                 location.cluster.node_writer.apply(node, reclaim_patch(node, "NoExecute"))
+        return spared
 
     def clear_handled_request(self, scheduled_machine: ScheduledMachine, client: Client, node: CoreNode) -> None:
         """Remove the annotations of an already handled request from a node that is back in the cluster."""
@@ -181,13 +194,14 @@ class CapiReclaimer:
             clear_request(client, node)
 
 
-def _unfinished(result: BackendResult, steps: StepRunner, now: datetime) -> BackendResult:
-    """Add the failed steps and their retry to the result. The schedule stays out of the Error phase."""
+def _unfinished(result: BackendResult, steps: StepRunner, now: datetime, spared: Sequence[Pod] = ()) -> BackendResult:
+    """Add the failed steps, their retry and the spared pods to the result. The schedule avoids the Error phase."""
     requeue_at, conditions = result.requeue_at, result.conditions
     if steps.retry_after is not None:
         retry_at = now + timedelta(seconds=steps.retry_after)
         requeue_at = min(retry_at, requeue_at or retry_at)
-    if not conditions and (failures := steps.describe_failures()):
-        message = f"the operator {failures}"
+    failures = steps.describe_failures()
+    if not conditions and (failures or spared):
+        message = f"the operator {failures}" if failures else describe_spared(spared)
         conditions = (new_condition(MachineCondition.MACHINE_READY, False, MachineReason.MACHINE_NOT_READY, message),)
     return replace(result, done=False, error="", requeue_at=requeue_at, conditions=conditions)
