@@ -127,6 +127,7 @@ nav:
       - troubleshooting/power-jobs.md
   - Reference:
       - reference/cli.md
+      - reference/input.md
       - reference/helm-values.md
       - reference/api.md
       - reference/annotations.md

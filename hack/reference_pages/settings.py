@@ -13,7 +13,7 @@ SETTINGS_TEXT = f"""{GENERATED_NOTE}
 
 This page lists the operator's timeouts and limits. Each is a flag of [`manager`](cli.md#manager) and an environment
 variable, for example `--job-timeout=6m` or `{env_var_name("job_timeout")}=6m`. With Helm, add the flag to `extraArgs`.
-A duration is a number of seconds, or has units, such as `1m30s`.
+A duration is a number of seconds, or has [units](input.md#durations), such as `1m30s`.
 An unknown flag or `{ENV_PREFIX}*` variable is an error.
 
 A boot may take {{budget}}, which is the sum of the first six settings. A pool's `maxNodeProvisionTime` or a slot's

@@ -59,3 +59,8 @@ def warn(message: str) -> None:
     """Print a warning on stderr, unless the message is empty."""
     if message:
         print(f"Warning: {for_terminal(message)}", file=sys.stderr)  # noqa: T201 - CLI output
+
+
+def warn_about_repeated_flag(flag: str) -> None:
+    """Warn that a flag's last value applies. The values are left out, because an address can contain a password."""
+    warn(f"{flag} is given more than once, so its last value is used.")

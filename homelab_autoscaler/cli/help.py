@@ -17,7 +17,7 @@ from typing import Any, Final, override
 
 from typer.core import TyperCommand, TyperGroup
 
-from homelab_autoscaler.cli.errors import warn
+from homelab_autoscaler.cli.errors import warn_about_repeated_flag
 from homelab_autoscaler.cli.program import as_invoked
 
 CLUSTER_FLAGS_HEADING: Final = "Cluster flags"
@@ -138,9 +138,9 @@ class ServerCommand(LeafCommand):
 
     @override
     def report_conflict(self, ctx: Any, flag: str, values: list[str]) -> None:
-        """Warn that the last value applies. The values are left out, because an address can contain a password."""
+        """Warn that the last value applies."""
         del ctx, values
-        warn(f"{flag} is given more than once, so its last value is used.")
+        warn_about_repeated_flag(flag)
 
 
 class WrapperCommand(LeafCommand):

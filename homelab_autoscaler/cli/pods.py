@@ -9,6 +9,7 @@ from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.runtime import ForbiddenError, NotFoundError
+from homelab_autoscaler.util.typed_text import fold
 
 if TYPE_CHECKING:
     from homelab_autoscaler.cli.cluster import Cluster
@@ -20,7 +21,7 @@ _REFERENCE: Final = re.compile(r"\w+/(?:(?P<namespace>[a-z0-9][-a-z0-9]*)/)?(?P<
 def is_pod_reference(argument: str) -> bool:
     """Return whether the argument starts with `pod/` or one of kubectl's other names for pods."""
     kind, slash, _ = argument.partition("/")
-    return bool(slash) and kind.lower() in _ALIASES
+    return bool(slash) and fold(kind) in _ALIASES
 
 
 def find_pod(cluster: Cluster, reference: str) -> Pod:
@@ -29,7 +30,7 @@ def find_pod(cluster: Cluster, reference: str) -> Pod:
     Raises:
         CommandError: The reference is malformed or ambiguous, or the pod does not exist.
     """
-    match = _REFERENCE.fullmatch(reference)
+    match = _REFERENCE.fullmatch(fold(reference))
     if match is None:
         raise UsageError(f'"{reference}" is invalid. Use pod/NAME or pod/NAMESPACE/NAME.')
     name = match["name"]

@@ -3,6 +3,8 @@
 from collections import defaultdict
 from typing import TYPE_CHECKING
 
+from homelab_autoscaler.util.typed_text import did_you_mean, fold
+
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
@@ -20,12 +22,15 @@ class SlotNames:
 
     def find(self, name: str, namespace: str) -> Node | None:
         """Return the only slot with this name, or None. A slot in the annotated object's `namespace` is preferred."""
-        slots = self._slots.get(f"{namespace}/{name.lower()}") or self._slots.get(name.lower(), [])
+        folded = fold(name)
+        slots = self._slots.get(f"{namespace}/{folded}") or self._slots.get(folded, [])
         return slots[0] if len(slots) == 1 else None
 
     def describe_unknown(self, annotation: str, name: str) -> str:
         """Return the error for a name that `find` does not resolve."""
-        problem = "does not exist. Use a name that `homelab-autoscaler status` lists"
-        if name.lower() in self._slots:
+        if fold(name) in self._slots:
             problem = f"exists in several namespaces. Write NAMESPACE/{name}"
+        else:
+            hint = did_you_mean(name, (known for known in self._slots if ("/" in known) == ("/" in name)))
+            problem = f"does not exist. {hint or 'Use a name that `homelab-autoscaler status` lists'}"
         return f'annotation {annotation}: slot "{name}" {problem}'

@@ -33,25 +33,16 @@ def parse_typed_duration(text: str) -> timedelta:
     Raises:
         ValueError: The text is not a duration. The message has the value and the fix.
     """
-    return parse_duration(to_go_duration(text))
-
-
-def to_go_duration(text: str) -> str:
-    """Return a typed duration as a custom resource needs it, for example `1h30m` for `1 hour 30 minutes`.
-
-    Raises:
-        ValueError: The text is not a duration. The message has the value and the fix.
-    """
     if len(text) > MAX_SCALAR_LENGTH:
         raise ValueError(f'duration "{abbreviate(text)}" is too long: use a value such as 90m')
     folded = fold(text)
     parts = list(_PART.finditer(folded))
     if not parts or "".join(part[0] for part in parts) != folded or any(part["unit"] not in _UNITS for part in parts):
         raise ValueError(f'duration "{text}" is invalid: {_suggest_fix(folded)}')
-    return "".join(_format_part(part["number"], _UNITS[part["unit"]]) for part in parts)
+    return parse_duration("".join(_in_go_syntax(part["number"], _UNITS[part["unit"]]) for part in parts))
 
 
-def _format_part(number: str, unit: str) -> str:
+def _in_go_syntax(number: str, unit: str) -> str:
     amount = Decimal(1 if number in {"a", "an"} else number.replace(",", "."))
     return f"{amount * 7:f}d" if unit == "w" else f"{amount:f}{unit}"
 
@@ -63,4 +54,4 @@ def _suggest_fix(folded: str) -> str:
         return f"add a unit, such as {folded}m or {folded}h"
     if re.search(r"[0-9 ](mo|months?|y|yrs?|years?)\b", folded):
         return "months and years vary in length, so use days or weeks, such as 30d"
-    return "use seconds, minutes, hours, days or weeks, such as 90s, 1h30m or 2 days"
+    return "use the units s, m, h, d and w, such as 90s, 1h30m or 2d"

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, override
 
 from homelab_api.plain_text import printable
+from homelab_autoscaler.cli.errors import warn_about_repeated_flag
 from homelab_autoscaler.cli.program import as_invoked, program_name
 
 if TYPE_CHECKING:
@@ -137,6 +138,25 @@ def _dry_run(options: argparse.Namespace, own_arguments: bytes) -> int:
     return 0
 
 
+class _LastValue(argparse.Action):
+    """Stores a flag's value. The Helm value `agent.extraArgs` may repeat a flag, so that only gets a warning."""
+
+    _value: object = None
+
+    @override
+    def __call__(
+        self,
+        parser: argparse.ArgumentParser,
+        namespace: argparse.Namespace,
+        values: object,
+        option_string: object = None,
+    ) -> None:
+        if self._value not in {None, values}:
+            warn_about_repeated_flag(self.option_strings[0])
+        self._value = values
+        setattr(namespace, self.dest, values)
+
+
 def build_parser() -> argparse.ArgumentParser:
     """Return the parser of the agent's flags."""
     environ = os.environ
@@ -146,6 +166,7 @@ def build_parser() -> argparse.ArgumentParser:
         description=as_invoked(_DESCRIPTION),
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
+    parser.register("action", None, _LastValue)
     add = parser.add_argument
     add("--dry-run", action="store_true", help="print matching processes without contacting a cluster")
     add("--match", action="append", metavar="PROGRAM", help="a program to watch for in a dry run (repeatable)")

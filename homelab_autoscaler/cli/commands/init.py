@@ -17,6 +17,7 @@ from homelab_autoscaler.cli.init.dry_run import describe_savings
 from homelab_autoscaler.cli.init.helm_values import HelmSetup
 from homelab_autoscaler.cli.init.installation import Installation
 from homelab_autoscaler.cli.init.run import DEFAULT_POOL, Init, InitOptions
+from homelab_autoscaler.cli.init.selection import clean_names
 from homelab_autoscaler.cli.init.settings import Session
 from homelab_autoscaler.cli.init.ssh_limit import SshLimit
 from homelab_autoscaler.cli.init.wake_ports import parse_wake_ports_flag
@@ -25,6 +26,7 @@ from homelab_autoscaler.cli.power_probe import PROBE_TIMEOUT
 from homelab_autoscaler.cli.power_test import clean_up_on_signals
 from homelab_autoscaler.cli.settings_flags import parse_seconds
 from homelab_autoscaler.install.power_method import suggested_methods
+from homelab_autoscaler.util.typed_text import fold
 
 
 def init(
@@ -44,7 +46,7 @@ def init(
         ),
     ] = None,
     wake_ports: Annotated[
-        str | None,
+        list[str] | None,
         typer.Option(
             metavar="PORTS",
             help="The TCP ports on which a connection wakes a standalone machine, such as 445,8096, or none.",
@@ -197,8 +199,10 @@ def init(
     clean_up_on_signals()
     flags = Flags(power or (), settings or (), secret_files or ())
     terminal = Terminal(is_interactive=sys.stdin.isatty(), use_stderr=print_secrets)
-    idle_watts, ports = parse_watts_flags(watts or ()), parse_wake_ports_flag(wake_ports)
-    options = InitOptions(pool, file, autoscaling, apply, activity_check, print_secrets, idle_watts, ports)
+    idle_watts, ports = parse_watts_flags(watts or ()), parse_wake_ports_flag(wake_ports or ())
+    options = InitOptions(
+        pool and fold(pool), file, autoscaling, apply, activity_check, print_secrets, idle_watts, ports
+    )
     if dry_run and (options != InitOptions(watts=options.watts) or address or power or settings or secret_files):
         raise UsageError(
             "--dry-run only estimates the saving, and accepts node names and --watts. To write a file without applying "
@@ -206,13 +210,13 @@ def init(
         )
     with open_cluster(kubeconfig, context, namespace) as cluster:
         if dry_run:
-            terminal.print("\n".join(describe_savings(cluster, list(dict.fromkeys(nodes or ())), options.watts)))
+            terminal.print("\n".join(describe_savings(cluster, clean_names(nodes or ()), options.watts)))
             return
         installation = Installation(cluster, seconds)
         credentials = Credentials(installation, flags, terminal)
         helm = HelmSetup(installation, terminal, is_confirmed=yes)
         session = Session(installation, flags, terminal, credentials, helm, SshLimit(cluster.clock, terminal))
-        Init(session, options, list(dict.fromkeys([*(nodes or ()), *flags.nodes]))).run(address or "")
+        Init(session, options, clean_names([*(nodes or ()), *flags.nodes])).run(address or "")
 
 
 app = single_command_app(init)

@@ -14,9 +14,10 @@ from homelab_autoscaler.cli.init.machine import Machine, driver_steps_of, find_i
 from homelab_autoscaler.cli.init.standalone import ProbeNotAllowedError, check_probe, find_machine
 from homelab_autoscaler.install.power_method import NO_SHUTDOWN, PowerMethod, suggested_methods
 from homelab_autoscaler.util.sorting import natural_key
+from homelab_autoscaler.util.typed_text import fold
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Iterable, Mapping, Sequence
     from pathlib import Path
 
     from homelab_api.meta import JsonObject
@@ -37,6 +38,11 @@ _METHOD_DESCRIPTIONS: Final = {
     "http+ssh": "any HTTP API (ESPHome, Turing Pi, MikroTik). For a power button, enter http",
     "wakeOnLan+none": "only wake a machine that sleeps by itself (Windows, macOS)",
 }
+
+
+def clean_names(typed: Iterable[str]) -> list[str]:
+    """Return each name once, in lower case. A URL is left unchanged, because its path is case-sensitive."""
+    return list(dict.fromkeys(text if "://" in text else fold(text) for text in typed))
 
 
 class Selection:
@@ -163,7 +169,7 @@ class Selection:
 
         def ask() -> list[str]:
             answer = terminal.ask("\nWhich nodes should be powered on and off? (names, or all)")
-            selected = available if answer == "all" else list(dict.fromkeys(answer.replace(",", " ").split()))
+            selected = available if fold(answer) == "all" else clean_names(answer.replace(",", " ").split())
             if not selected:
                 raise UsageError("no node selected. Enter the name of a node.")
             return self.select(selected)

@@ -20,6 +20,7 @@ from homelab_autoscaler.doctor.neighbours import read_neighbours
 from homelab_autoscaler.doctor.volumes import VOLUME_KINDS, volumes_by_server
 from homelab_autoscaler.runtime import ApiError, Client
 from homelab_autoscaler.slot.machine_addresses import canonical_host, find_node_at_address, hosts_of
+from homelab_autoscaler.util.typed_text import fold
 from homelab_autoscaler.views.connections import describe_ports, local_name_problems
 from homelab_autoscaler.views.times import format_time_span
 
@@ -85,7 +86,8 @@ def find_machine(session: Session, slots: Mapping[str, Node], name: str, address
                 )
             return Machine(known_name, host, ip)
 
-    def accept(answer: str) -> str:
+    def accept(typed: str) -> str:
+        answer = fold(typed)
         if answer in {*slots, *session.installation.nodes, *(slot.name for slot in slots.values())}:
             raise UsageError(f'another machine has the name "{answer}". Use `init NAME --address` with another name.')
         if not re.fullmatch(r"[a-z0-9]([-a-z0-9]{0,38}[a-z0-9])?", answer):

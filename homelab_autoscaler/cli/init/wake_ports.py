@@ -67,10 +67,10 @@ def _ports_in(word: str) -> Iterable[int]:
     return range(ends[0], ends[-1] + 1)
 
 
-def parse_wake_ports_flag(text: str | None) -> tuple[int, ...] | None:
-    """Return the ports of `--wake-ports`, or None without the flag. Raises UsageError."""
+def parse_wake_ports_flag(values: Collection[str]) -> tuple[int, ...] | None:
+    """Return the ports of each `--wake-ports`, or None without the flag. Raises UsageError."""
     try:
-        return None if text is None else parse_ports(text)
+        return parse_ports(",".join(values)) if values else None
     except UsageError as error:
         raise UsageError(f"--wake-ports: {error}") from error
 

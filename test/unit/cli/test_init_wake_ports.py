@@ -43,7 +43,11 @@ def test_entry_that_is_no_port_is_named_with_the_fix(word):
 )
 def test_invalid_flag_is_named_with_the_fix(text, message):
     with pytest.raises(UsageError, match=f"^--wake-ports: {message}"):
-        parse_wake_ports_flag(text)
+        parse_wake_ports_flag([text])
+
+
+def test_repeated_flag_adds_ports():
+    assert parse_wake_ports_flag(["445", "8096,22"]) == (22, 445, 8096)
 
 
 def test_only_listening_ports_of_the_given_address_are_found():

@@ -5,6 +5,7 @@ import typer
 from typer.testing import CliRunner
 
 from homelab_autoscaler.cli.app import COMMANDS, app
+from homelab_autoscaler.cli.commands.agent import build_parser
 from homelab_autoscaler.cli.help import LeafCommand
 
 ROOT = typer.main.get_command(app)
@@ -51,3 +52,9 @@ def test_server_warns_and_uses_the_last_value_so_that_helm_values_can_override_a
     required = {"home-assistant": ["--broker=mqtt://broker"], "watcher": ["--node-name=node"]}.get(name, [])
     assert parse(name, *required, "--log-level=info", "--log-level=debug")["log_level"] == "debug"
     assert "--log-level is given more than once" in capsys.readouterr().err
+
+
+def test_agent_warns_and_uses_the_last_value(capsys):
+    options = build_parser().parse_args(["--node-name=a", "--match=x", "--node-name=b", "--match=y"])
+    assert (options.node_name, options.match) == ("b", ["x", "y"])
+    assert capsys.readouterr().err == "Warning: --node-name is given more than once, so its last value is used.\n"

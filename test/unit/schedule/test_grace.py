@@ -39,7 +39,7 @@ def test_machine_that_is_not_running_gets_no_grace_period():
 
 
 def test_invalid_timeouts_default_to_five_minutes():
-    scheduled = machine(spec={"gracefulShutdownTimeout": "soon", "nodeDrainTimeout": "1 hour"})
+    scheduled = machine(spec={"gracefulShutdownTimeout": "soon", "nodeDrainTimeout": "1:00"})
     assert grace_at(scheduled, at("17:00")).ends_at == at("17:05")
     assert drain_timeout(scheduled) == timedelta(minutes=5)
 

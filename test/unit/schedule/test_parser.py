@@ -40,11 +40,11 @@ def with_schedule(**fields):
 
 
 def parse_day_numbers(*texts):
-    return "".join(str(day) for day in sorted(parse_schedule(Schedule(days_of_week=texts)).days))
+    return "".join(str(day) for day in sorted(parse_schedule(Schedule(days_of_week=list(texts))).days))
 
 
 def parse_hour_numbers(*texts):
-    return sorted(parse_schedule(Schedule(hours_of_day=texts)).hours)
+    return sorted(parse_schedule(Schedule(hours_of_day=list(texts))).hours)
 
 
 @pytest.mark.parametrize(
@@ -108,8 +108,7 @@ def test_duration_accepts_what_five_spot_accepts(text, found):
         "5",
         "m",
         "-5m",
-        "5 m",
-        "5M",
+        "5:00",
         "5d",
         "25h",
         "86401s",
@@ -201,13 +200,13 @@ INVALID_SCHEDULES = {
         "../zones",
         "such as Europe/Berlin",
     ),
-    "invalid window day": (with_window(days=["Sunday"]), "windows[1].days[0]", "Sunday", 'use "sun"'),
+    "invalid window day": (with_window(days=["Sonntag"]), "windows[1].days[0]", "Sonntag", "sat or sun"),
     "a time without minutes": (with_window("9"), "windows[1].from", "9", "from 00:00 to 23:59"),
     "a beginning at 24:00": (with_window("24:00"), "windows[1].from", "24:00", "from 00:00 to 23:59"),
     "end after 24:00": (with_window(end="24:01"), "windows[1].to", "24:01", "from 00:00 to 24:00"),
-    "seconds": (with_window(end="17:00:00"), "windows[1].to", "17:00:00", "from 00:00 to 24:00"),
+    "seconds": (with_window(end="17:00:30"), "windows[1].to", "17:00:30", "from 00:00 to 24:00"),
     "empty window": (with_window("9:00", "09:00"), "windows[1].to", "09:00", "use a different time"),
-    "day-first date": (with_exception("24.12.2026"), "exceptions[0].from", "24.12.2026", "such as 2026-12-24"),
+    "two-digit year": (with_exception("24.12.26"), "exceptions[0].from", "24.12.26", "such as 2026-12-24"),
     "nonexistent date": (
         with_exception("2026-02-28", "2026-02-30"),
         "exceptions[0].to",

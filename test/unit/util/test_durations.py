@@ -25,8 +25,8 @@ def test_each_spelling_gives_the_same_duration(minutes, texts):
         ("such as 1h30m", ["1:30", "1h30", "1h 30"]),
         ("such as 90m or 90h", ["90"]),
         ("use days or weeks", ["1 month", "2y", "a year"]),
-        ("use seconds, minutes", ["", "h", "-1h", "2h later", "1,500s", "1 5h", "half an hour", "1 1/2 h", "7am"]),
-        ("use seconds, minutes", ["1\N{VULGAR FRACTION ONE HALF}h", "2-3h"]),
+        ("use the units", ["", "h", "-1h", "2h later", "1,500s", "1 5h", "half an hour", "1 1/2 h", "7am"]),
+        ("use the units", ["1\N{VULGAR FRACTION ONE HALF}h", "2-3h"]),
         ("is too long", ["1h" * 5000]),
     ],
 )
