@@ -181,6 +181,8 @@ TAINT_ON_DEMAND: Final = f"{GROUP}/on-demand"
 """PreferNoSchedule, on the nodes of a pool with `wakeOnDemand`, unless its `preferNoSchedule` is false."""
 PROVIDER_ID_SCHEME: Final = "homelab://"
 """Prefix of the providerID that the operator sets: `homelab://<namespace>/<slot>/<claim uid>`."""
+LOOKUP_LABELS: Final = {"app.kubernetes.io/component": "init-lookup"}
+"""The labels of the temporary pool and slot with which `init` looks up an address."""
 
 # Keys defined by Kubernetes, Cluster Autoscaler and 5-spot
 LABEL_ARCH: Final = "kubernetes.io/arch"

@@ -10,7 +10,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [infra.homecluster.dev]
-    resources: [groups, nodes, nodeclaims, nodereclaims]
+    resources: [groups, nodes, nodeclaims, nodehistories, nodereclaims]
     verbs: [get, list, watch]
   - apiGroups: [5spot.finos.org]
     resources: [scheduledmachines]
@@ -28,7 +28,7 @@ metadata:
     app.kubernetes.io/name: homelab-autoscaler
 rules:
   - apiGroups: [infra.homecluster.dev]
-    resources: [groups, nodes, nodeclaims, nodereclaims]
+    resources: [groups, nodes, nodeclaims, nodehistories, nodereclaims]
     verbs: [get, list, watch]
   - apiGroups: [5spot.finos.org]
     resources: [scheduledmachines]
@@ -53,7 +53,7 @@ metadata:
     app.kubernetes.io/name: homelab-autoscaler
 rules:
   - apiGroups: [infra.homecluster.dev]
-    resources: [groups, nodes, nodeclaims]
+    resources: [groups, nodes, nodeclaims, nodehistories]
     verbs: [get, list, watch]
   - apiGroups: [5spot.finos.org]
     resources: [scheduledmachines]
@@ -85,6 +85,9 @@ rules:
   - apiGroups: [infra.homecluster.dev]
     resources: [nodereclaims]
     verbs: [get, list, watch]
+  - apiGroups: [infra.homecluster.dev]
+    resources: [nodehistories]
+    verbs: [get, list, watch, update, patch, delete]
   # Admission policies check for these verbs, for example before a drain is skipped.
   - apiGroups: [infra.homecluster.dev]
     resources: [nodes]

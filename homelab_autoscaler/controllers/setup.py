@@ -9,6 +9,7 @@ from homelab_autoscaler.controllers import (
     apps,
     connections,
     group,
+    history,
     job_monitor,
     maintenance,
     node_memory,
@@ -97,6 +98,7 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
     connections.setup(manager, deps)
     group.setup(manager, deps)
     saved_settings.setup(manager, deps)
+    history.setup(manager, deps)
     ups.setup(manager, deps)
     schedule_controller.setup(manager, deps, schedule_states, agent_config)
     shipped_schedules.setup(manager, deps)

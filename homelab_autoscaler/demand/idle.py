@@ -81,6 +81,9 @@ PODS_UNKNOWN: Final = new_condition(
 _MAX_LISTED_PODS: Final = 3
 _EARLIER_RELEASE_TIMEOUT: Final = timedelta(minutes=5)
 """How long a release delays the next one at most, so that a stuck drain does not keep other machines on."""
+IDLE_TIMEOUT: Final = "the idle timeout"
+"""The requester of a machine that no pod needs any more."""
+RELEASE_WAIT: Final = "until it is released"
 _ASLEEP_AFTER: Final = timedelta(minutes=2)
 _CORDON_TIMEOUT: Final = timedelta(hours=24)
 """The minimum idle timeout of a node that a user or another controller has cordoned, for example to upgrade it."""
@@ -212,8 +215,8 @@ def pod_requests(get_view: Callable[[], ClusterView | None], inputs: RequestInpu
         until = release_due_at(claim, snapshot.group)
         end = "until the machine is idle"
         if idle and idle.reason == RELEASE_BLOCKED:
-            end = f"until it is released ({idle.message.rstrip('.')})"
-        yield MachineRequest(WAKE_ON_DEMAND, "the idle timeout", until, wakes=False, end=end)
+            end = f"{RELEASE_WAIT} ({idle.message.rstrip('.')})"
+        yield MachineRequest(WAKE_ON_DEMAND, IDLE_TIMEOUT, until, wakes=False, end=end)
 
 
 def _may_be_needed(view: ClusterView | None, slot: Node, group: Group | None) -> bool:

@@ -59,6 +59,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 
+MIN_SIZE: Final = "minSize of pool"
+"""Followed by the pool's name, this is the requester of a machine that its pool needs."""
 _IGNORED: Final = Rejection(RejectionCause.IGNORED, "is in a pool that ignores the pod")
 _FOLLOWS: Final = Rejection(RejectionCause.FOLLOWED, "is the machine that the pod's app follows")
 _LEFT_BEHIND: Final = Rejection(
@@ -127,7 +129,7 @@ class PodVerdict:
 
 def min_size_request(group: Group) -> MachineRequest:
     """Return the request that keeps a pool at its `minSize`."""
-    return MachineRequest(WAKE_ON_DEMAND, f"minSize of pool {group.name}", end="while the pool needs the machine")
+    return MachineRequest(WAKE_ON_DEMAND, f"{MIN_SIZE} {group.name}", end="while the pool needs the machine")
 
 
 def describe_deferred(machine: str) -> str:

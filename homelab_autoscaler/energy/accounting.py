@@ -15,7 +15,7 @@ days with a daylight saving change get their real length.
 
 from dataclasses import dataclass, replace
 from datetime import date, datetime, time
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, Self
 
 from homelab_api.conditions import find_condition
 from homelab_api.v2alpha1 import SlotCondition
@@ -40,7 +40,7 @@ JOULES_PER_KWH: Final = 3_600_000
 MAX_ENERGY_VALUE: Final = 2**53
 """Upper limit for every number in the record. The API server would reject a status with a larger one."""
 _NO_TARIFF: Final = Tariff()
-_MICROS_PER_UNIT: Final = 1e6
+MICROS_PER_UNIT: Final = 1e6
 _SECONDS_PER_HOUR: Final = 3600
 _PARTIAL_RESET_RATIO: Final = 0.9
 """Tells apart the two reasons why a meter's total can drop.
@@ -82,8 +82,8 @@ def manager_outages(group: Group | None) -> list[ManagerOutage]:
 class EstimatedWatts(NamedTuple):
     """The watts that a machine uses, and those it saves compared with being idle. None means unknown."""
 
-    used: int | None = None
-    saved: int | None = None
+    used: float | None = None
+    saved: float | None = None
 
 
 def estimated_watts(slot: Node, state: EnergyState) -> EstimatedWatts:
@@ -121,34 +121,38 @@ class EnergyInterval:
     start: int
     end: int
     state: EnergyState
-    watts: int | None = None
-    saved_watts: int | None = None
+    watts: float | None = None
+    saved_watts: float | None = None
     measured_joules: int | None = None
     unobserved: tuple[tuple[int, int], ...] = ()
 
     @classmethod
-    def from_open(
-        cls, slot: Node, open_interval: OpenInterval, end: int, outages: Iterable[ManagerOutage] = ()
-    ) -> EnergyInterval:
-        """Return the record's open interval, cut off at `end`.
-
-        If the spec had no watts when the interval began, its current watts apply to the whole interval.
-        """
-        if open_interval.watts is None:
-            watts = estimated_watts(slot, open_interval.state)
-        else:
-            watts = EstimatedWatts(open_interval.watts, open_interval.saved_watts)
-        unobserved = [(epoch_seconds(gap.start), epoch_seconds(gap.until)) for gap in outages]
-        if open_interval.state is EnergyState.OFF and (since := possibly_on_since(slot)):
-            unobserved.append((epoch_seconds(since), end))
+    def with_stored_watts(cls, open_interval: OpenInterval, end: int, outages: Iterable[ManagerOutage]) -> Self:
+        """Return an open interval, cut off at `end`."""
         return cls(
             start=min(epoch_seconds(open_interval.start), end),
             end=end,
             state=open_interval.state,
-            watts=watts.used,
-            saved_watts=watts.saved,
-            unobserved=tuple(sorted(unobserved)),
+            watts=open_interval.watts,
+            saved_watts=open_interval.saved_watts,
+            unobserved=tuple(sorted((epoch_seconds(gap.start), epoch_seconds(gap.until)) for gap in outages)),
         )
+
+    @classmethod
+    def from_open(
+        cls, slot: Node, open_interval: OpenInterval, end: int, outages: Iterable[ManagerOutage] = ()
+    ) -> Self:
+        """Return the open interval of the slot's record, cut off at `end`.
+
+        If the spec had no watts when the interval began, its current watts apply to the whole interval.
+        """
+        interval = cls.with_stored_watts(open_interval, end, outages)
+        if open_interval.watts is None:
+            watts = estimated_watts(slot, open_interval.state)
+            interval = replace(interval, watts=watts.used, saved_watts=watts.saved)
+        if open_interval.state is EnergyState.OFF and (since := possibly_on_since(slot)):
+            interval = replace(interval, unobserved=tuple(sorted([*interval.unobserved, (epoch_seconds(since), end)])))
+        return interval
 
     def tally(self, start: int | None = None, end: int | None = None) -> EnergyTotals:
         """Return the totals between two times. None means the interval's own start or end."""
@@ -170,8 +174,8 @@ class EnergyInterval:
             )
         return EnergyTotals(
             on_seconds=on_seconds,
-            joules=known_seconds * (self.watts or 0),
-            saved_joules=known_seconds * (self.saved_watts or 0),
+            joules=round(known_seconds * (self.watts or 0)),
+            saved_joules=round(known_seconds * (self.saved_watts or 0)),
             unknown_seconds=unknown_seconds,
             unknown_watts_seconds=on_seconds if self.watts is None else 0,
         )
@@ -232,7 +236,7 @@ def add_to_counters(record: EnergyRecord, added: EnergyTotals, tariff: Tariff, l
     Counters stored by an earlier leader are ignored, so they restart at zero.
     """
     price = float(record.open_interval.price_per_kwh or tariff.price_per_kwh or 0)
-    cost = round(added.joules * price * _MICROS_PER_UNIT / JOULES_PER_KWH)
+    cost = round(added.joules * price * MICROS_PER_UNIT / JOULES_PER_KWH)
     increase = CounterValues(
         added.on_seconds, added.measured_joules, added.joules - added.measured_joules, added.saved_joules, cost
     )

@@ -70,10 +70,18 @@ class EnergyObservation:
 def record_energy(slot: Node, observation: EnergyObservation) -> JsonObject:
     """Return the status patch that updates the energy record. It is empty if nothing changes.
 
-    Use it only in a write that changes the phase or the power state and is conditional on the slot's resourceVersion.
+    Use it only in a write that is conditional on the slot's resourceVersion.
     """
     updated = _advance_energy_record(slot, observation)
     return {} if updated is None else {"energy": updated.to_replacement_patch()}
+
+
+def has_outdated_watts(slot: Node) -> bool:
+    """Return whether `spec.watts` has changed since the record's open interval began."""
+    if slot.status.energy is None:
+        return False
+    current = slot.status.energy.without_days().open_interval
+    return (current.watts, current.saved_watts) != estimated_watts(slot, current.state)
 
 
 def _advance_energy_record(slot: Node, observation: EnergyObservation) -> EnergyRecord | None:
@@ -90,7 +98,11 @@ def _advance_energy_record(slot: Node, observation: EnergyObservation) -> Energy
         )
     record = stored.without_days()  # The status is kept packed in memory, with the daily totals in `stored.days()`.
     if record.open_interval.state is observation.state and not record.open_interval.is_provisional:
-        return None
+        if not has_outdated_watts(slot):
+            return None
+        if record.open_interval.source is EnergySource.MEASURED:  # The meter counts the session as a whole.
+            corrected = record.open_interval.model_copy(update={"watts": estimated_watts(slot, observation.state).used})
+            return EnergyRecord.model_validate(stored.to_json()).model_copy(update={"open_interval": corrected})
     observation = _without_earlier_startup(observation, record.last_session)
 
     current = record.open_interval
@@ -99,12 +111,16 @@ def _advance_energy_record(slot: Node, observation: EnergyObservation) -> Energy
     if current.is_provisional:
         before_startup, current = _split_at_startup(slot, current, observation)
         closed.append(before_startup)
-    if current.state is not observation.state:
+    if current.state is not observation.state or not closed:  # With the same state, the watts have changed.
         finished = _close_interval(slot, current, observation)
         closed.append(finished)
         if finished.state is EnergyState.ON:
-            last_session = _to_session(finished)
-        current = _new_open_interval(slot, observation, observation.state, finished.end)
+            last_session = _to_session(finished, last_session)
+        is_continued = current.state is observation.state
+        following = (
+            replace(observation, startup_joules=None, reading_due=False, running=True) if is_continued else observation
+        )
+        current = _new_open_interval(slot, following, observation.state, finished.end)
 
     # The metrics already include the open interval. The totals must grow by at least that published amount, or they
     # would appear to decrease.
@@ -150,10 +166,10 @@ def _split_at_startup(
 
 
 def _close_interval(slot: Node, current: OpenInterval, observation: EnergyObservation) -> EnergyInterval:
-    """End the open interval because the state has changed. A power-off adds the session's metered energy."""
+    """End the open interval. A power-off adds the session's metered energy."""
     now = epoch_seconds(observation.at)
-    end = now
-    if observation.state is EnergyState.ON and observation.unsuspended_at is not None:
+    end, is_power_on = now, observation.state is EnergyState.ON and current.state is not EnergyState.ON
+    if is_power_on and observation.unsuspended_at is not None:
         # The machine has been on since its startup Job was unsuspended, which may be before this reconcile.
         end = _clamp(observation.unsuspended_at, _clamped_start(current, now), now)
     closed = EnergyInterval.from_open(slot, current, end, observation.outages)
@@ -162,7 +178,20 @@ def _close_interval(slot: Node, current: OpenInterval, observation: EnergyObserv
     return closed
 
 
-def _to_session(interval: EnergyInterval) -> PowerSession:
+def _to_session(interval: EnergyInterval, previous: PowerSession | None) -> PowerSession:
+    """A change of the watts splits a session. Its parts are joined again, with their average watts."""
+    is_second_part = previous is not None and epoch_seconds(previous.until) == interval.start < interval.end
+    if (
+        previous
+        and is_second_part
+        and not interval.measured_joules
+        and previous.watts
+        and interval.watts
+        and previous.watts != interval.watts
+    ):
+        start = epoch_seconds(previous.start)
+        joules = previous.watts * (interval.start - start) + interval.watts * (interval.end - interval.start)
+        interval = replace(interval, start=start, watts=joules / (interval.end - start))
     return PowerSession(
         start=_from_epoch_seconds(max(0, interval.start)),
         until=_from_epoch_seconds(interval.end),

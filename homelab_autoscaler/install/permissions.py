@@ -117,6 +117,7 @@ MANAGER_PERMISSIONS: Final = (
         "informer; uncached check; owners' reclaim requests; finalizer; cleanup when the slot is deleted",
     ),
     Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodereclaims/status", ("patch",), "status updates"),
+    Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodehistories", ("create", "get", "patch"), "boots and energy"),
     Permission(PermissionScope.POOLS, "batch", "jobs", ("list", "watch"), "informer; uncached check"),
     Permission(
         PermissionScope.JOBS,
@@ -206,7 +207,7 @@ MANAGER_PERMISSIONS: Final = (
         ("get",),
         "check the schema version of the CRDs",
         (
-            *(f"{kind}.{_INFRA_GROUP}" for kind in ("groups", "nodeclaims", "nodereclaims", "nodes")),
+            *(f"{kind}.{_INFRA_GROUP}" for kind in ("groups", "nodeclaims", "nodehistories", "nodereclaims", "nodes")),
             f"scheduledmachines.{_SCHEDULE_GROUP}",
             *(kind.resource.group_resource for kind in spotschedules.KINDS),
         ),

@@ -14,6 +14,7 @@ from homelab_api.v2alpha1 import GroupCondition, SlotCondition
 from homelab_autoscaler.claim.lookup import related_slot_name
 from homelab_autoscaler.claim.status import WARNING_CONDITIONS
 from homelab_autoscaler.demand import events as demand
+from homelab_autoscaler.history.events import NOT_SLEEPING
 from homelab_autoscaler.lifecycle.events import (
     CERTIFICATE_EXPIRING,
     FREQUENT_WAKES,
@@ -39,6 +40,7 @@ DEDUPE_SECONDS_BY_REASON: Final[dict[str, float]] = {
     **dict.fromkeys((SlotCondition.POWER_UNKNOWN, POWER_KNOWN), _HOUR / 6),
     GroupCondition.MASS_FAILURE: _HOUR,
     MACHINE_RECLAIMED: _HOUR / 6,
+    NOT_SLEEPING: _HOUR,  # The history controller does not repeat it.
     CERTIFICATE_EXPIRING: 12 * _HOUR,
     # Each change of state has one event. A long period would hide a second power cut.
     **dict.fromkeys((ups.ON_BATTERY, ups.SHEDDING, ups.POWER_RESTORED, ups.RESUMED, ups.BLOCKED), 60.0),

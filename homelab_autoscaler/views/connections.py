@@ -8,6 +8,7 @@ from homelab_api.conditions import find_condition, sanitize_message
 from homelab_api.v2alpha1 import Reason, SlotCondition
 from homelab_autoscaler.claim.sources import CONNECTION
 from homelab_autoscaler.connections.targets import build_target
+from homelab_autoscaler.history.causes import describe_waker as describe_waker
 from homelab_autoscaler.lifecycle.rules.requests import RequestInput, SourceState, Veto, find_veto
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
@@ -44,15 +45,6 @@ _EXPLANATIONS: Final = {
     _NEXT_TIME: "connected within six minutes of the last power-off. It will be ignored if it does so after the next.",
     LISTED: "is ignored on all ports, because it is in spec.wakeOnConnection.ignoreClients.",
 }
-
-
-def describe_waker(slot: Node) -> str:
-    """Return whose request caused the machine's latest boot, or "" if no request did."""
-    woken_by, request = Boot.read(slot).woken_by, ConnectionRecord.read(slot).request
-    # The startup does not wait for a slow lookup of the client's name.
-    if request and woken_by == CONNECTION.describe(replace(request.connection, name="").describe()):
-        return CONNECTION.describe(request.connection.describe())
-    return sanitize_message(woken_by)
 
 
 def describe_ports(slot: Node) -> str:

@@ -9,7 +9,7 @@ from homelab_api.crd.retired_fields import add_retired_fields
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.revision import SCHEMA_REVISION
 from homelab_api.spotschedules.v1alpha1 import PrometheusSpotSchedule, TimeBasedSpotSchedule
-from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeHistory, NodeReclaim
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject, KubeObject
@@ -59,6 +59,7 @@ class Definition:
         selectable_fields = (
             {"selectableFields": [{"jsonPath": path} for path in self.selectable]} if self.selectable else {}
         )
+        subresources: JsonObject = {"subresources": {"status": {}}} if "status" in self.model.model_fields else {}
         return {
             "apiVersion": "apiextensions.k8s.io/v1",
             "kind": "CustomResourceDefinition",
@@ -80,7 +81,7 @@ class Definition:
                         "served": True,
                         "storage": version == info.version,
                         "schema": {"openAPIV3Schema": self._schema(version)},
-                        "subresources": {"status": {}},
+                        **subresources,
                         "additionalPrinterColumns": [column.to_json() for column in self.columns],
                         **selectable_fields,
                     }
@@ -92,15 +93,16 @@ class Definition:
     def _schema(self, version: str) -> JsonObject:
         """Return the kind's OpenAPI schema. The status is converted separately, so that its fields get no defaults."""
         root = object_schema(self.model, skip=frozenset({"metadata", "status"}))
-        status = object_schema(self.model.model_fields["status"].annotation, defaults=False)  # type: ignore[arg-type] # each kind has a status model
         properties = {
             "apiVersion": {"type": "string", "description": f"`{self.model.resource.group}/{version}`."},
             "kind": {"type": "string", "description": f"`{self.model.resource.kind}`."},
             "metadata": {"type": "object"},
             **root.pop("properties"),
-            # Helm and Flux take an object without `observedGeneration` as ready, before the operator has seen it.
-            "status": status | {"default": {"observedGeneration": -1}},
         }
+        if (status := self.model.model_fields.get("status")) and status.annotation:
+            # Helm and Flux take an object without `observedGeneration` as ready, before the operator has seen it.
+            default = {"default": {"observedGeneration": -1}}
+            properties["status"] = object_schema(status.annotation, defaults=False) | default
         add_retired_fields(self.model.resource.kind, properties)
         required = sorted({"spec", *root.pop("required", [])})
         return root | {"description": model_description(self.model), "properties": properties, "required": required}
@@ -206,6 +208,15 @@ DEFINITIONS: Final = (
             PrinterColumn("Phase", ".status.phase", "Phase of the reclaim."),
             PrinterColumn("Source", ".spec.source", "What triggered the reclaim."),
             PrinterColumn("Reason", ".spec.reason", "Why the machine was reclaimed."),
+            _AGE,
+        ),
+    ),
+    Definition(
+        NodeHistory,
+        ("nh",),
+        (
+            PrinterColumn("Pool", ".spec.pool", "The machine's latest pool."),
+            PrinterColumn("Updated", ".spec.checkpoint.at", "Time since the last change.", type="date"),
             _AGE,
         ),
     ),

@@ -9,12 +9,12 @@ These values are only reported and never affect power operations. See docs/guide
 import json
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Final, NamedTuple
+from typing import TYPE_CHECKING, Annotated, Any, Final, NamedTuple
 
 from pydantic import Field, PlainSerializer, PlainValidator
 
 from homelab_api.meta import KubeModel, Time
-from homelab_api.schema import Bounds, CelRule, Currency, ListType, Rate, ZoneName
+from homelab_api.schema import Bounds, Currency, ListType, Number, Price, Rate, ZoneName
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
@@ -23,6 +23,7 @@ MAX_ENERGY_DAYS: Final = 31
 MAX_MANAGER_OUTAGES: Final = 32
 
 Count = Annotated[int, Bounds(minimum=0)]
+Watts = Annotated[Number, Bounds(minimum=0)]
 
 
 class EnergySource(StrEnum):
@@ -50,14 +51,7 @@ class EnergyState(StrEnum):
 class Tariff(KubeModel):
     """The electricity price and the time zone for daily totals."""
 
-    rules: ClassVar[tuple[CelRule, ...]] = (
-        CelRule(
-            "has(self.pricePerKWh) == has(self.currency)",
-            'pricePerKWh and currency must be set together: set both, such as "0.32" and EUR, or neither',
-        ),
-    )
-
-    price_per_kwh: Rate | None = Field(default=None, alias="pricePerKWh")
+    price_per_kwh: Price | None = Field(default=None, alias="pricePerKWh")
     """Price per kilowatt-hour. Requires `currency`. If omitted, no cost is shown."""
     currency: Currency | None = None
     """Currency of the price, for example `EUR`. Amounts are never converted."""
@@ -92,9 +86,9 @@ class OpenInterval(KubeModel):
     """Start of the interval."""
     state: EnergyState
     """State of the machine in the interval."""
-    watts: Count | None = None
+    watts: Watts | None = None
     """Estimated power in this state, from the slot's `watts`. Absent if that is not set."""
-    saved_watts: Count | None = None
+    saved_watts: Watts | None = None
     """Power saved compared with `watts.idle`."""
     source: EnergySource | None = None
     """How the interval will be accounted. Absent during startup until the Job has reported."""
@@ -116,7 +110,7 @@ class PowerSession(KubeModel):
     """Start of the period."""
     until: Time
     """End of the period."""
-    watts: Count | None = None
+    watts: Watts | None = None
     """Estimated power, from the slot's `watts`."""
     measured_joules: Count | None = None
     """Difference between the meter totals at the start and end. Absent unless both were read."""
@@ -142,7 +136,9 @@ class EnergyCounters(KubeModel):
 class EnergyDay(KubeModel):
     """Totals for one day in the pool's time zone. An absent number means 0."""
 
-    date: Annotated[str, Bounds(min_length=10, max_length=10)]
+    date: Annotated[str, Bounds(min_length=10, max_length=10)] = Field(
+        pattern="^[1-9][0-9]{3}-(0[1-9]|1[0-2])-[0-3][0-9]$"
+    )
     """The date, for example `2026-03-29`."""
     on_seconds: Count
     """How long the machine was on."""
@@ -161,7 +157,7 @@ class EnergyDay(KubeModel):
 class EnergyRecord(KubeModel):
     """The energy history of a machine.
 
-    It is only updated when the slot's phase or power state changes, so readers must add the open interval.
+    It is only updated when the machine's state or its watts change, so readers must add the open interval.
     """
 
     since: Time

@@ -62,7 +62,7 @@ class Intent(StrEnum):
 
 
 class Stretch(KubeModel):
-    """A part of a boot in which the same causes kept the machine on. It ends with the next stretch, or with the boot."""
+    """A part of a boot in which the same causes kept the machine on. It lasts until the next one."""
 
     start: Time = Field(alias="from")
     """Start of the stretch."""
@@ -116,7 +116,7 @@ class Gap(KubeModel):
 class EnergyMonth(KubeModel):
     """Totals for one month in the pool's time zone. A month has one entry for each currency."""
 
-    month: Annotated[str, Bounds(min_length=7, max_length=7)]
+    month: Annotated[str, Bounds(min_length=7, max_length=7)] = Field(pattern="^[1-9][0-9]{3}-(0[1-9]|1[0-2])$")
     """The month, for example `2026-03`."""
     on_seconds: int = 0
     """How long the machine was on."""
@@ -180,6 +180,7 @@ class NodeHistory(KubeObject):
     """The boots and the monthly energy of a machine. The operator writes it. It has its slot's name and outlasts it."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo(names.GROUP, "v2alpha1", "NodeHistory", "nodehistories")
+    read_limit: ClassVar[int] = 4 * 1024 * 1024
 
     spec: History
     """The history. It is not a status, because backups leave that out."""

@@ -40,6 +40,14 @@ rules:
   - patch
   - watch
 - apiGroups:
+  - infra.homecluster.dev
+  resources:
+  - nodehistories
+  verbs:
+  - create
+  - get
+  - patch
+- apiGroups:
   - batch
   resources:
   - jobs

@@ -17,7 +17,6 @@ from homelab_autoscaler.power.replies import describe_error
 from homelab_autoscaler.power.transport.tls import allow_legacy_tls, unverified_context
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.util.mappings import merge
-from homelab_autoscaler.views.snapshot import LOOKUP_LABELS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -150,9 +149,9 @@ def _temporary_slot(installation: Installation, body: JsonObject) -> Iterator[No
     with ExitStack() as cleanup:
         # The operator probes only slots that are in a pool.
         client.create_json(
-            Group, {"metadata": {"name": name, "labels": LOOKUP_LABELS}, "spec": {"maxSize": 0}}, namespace
+            Group, {"metadata": {"name": name, "labels": names.LOOKUP_LABELS}, "spec": {"maxSize": 0}}, namespace
         )
         cleanup.callback(client.delete, Group, name, namespace)
-        slot = client.create_json(Node, merge(body, {"metadata": {"labels": LOOKUP_LABELS}}), namespace)
+        slot = client.create_json(Node, merge(body, {"metadata": {"labels": names.LOOKUP_LABELS}}), namespace)
         cleanup.callback(client.delete, Node, name, namespace)
         yield slot

@@ -43,7 +43,8 @@ IN_USE: Final = "InUse"
 UNKNOWN: Final = "ActivityUnknown"
 CHECKING: Final = new_condition(SlotCondition.WAITING, True, "CheckingActivity", "checking whether it is in use")
 MEASURING: Final = new_condition(SlotCondition.WAITING, True, CHECKING.reason, MEASURING_TEXT)
-_RECENTLY_USED: Final = "it was recently in use, so it stays on until a second check in a row finds it idle"
+USE_PREFIX: Final = "in use: "
+RECENTLY_USED: Final = "it was recently in use, so it stays on until a second check in a row finds it idle"
 MAX_ANSWER_AGE: Final = timedelta(minutes=5)
 MEASURING_TIME: Final = timedelta(minutes=2)
 """`MIN_WINDOW` of the check's script."""
@@ -67,14 +68,14 @@ def find_wait(
     if record.answer is not Activity.IDLE:
         return describe_answer(record)
     if record.recently_used and find_active_test(slot, now) is None:
-        return new_condition(SlotCondition.WAITING, True, IN_USE, _RECENTLY_USED)
+        return new_condition(SlotCondition.WAITING, True, IN_USE, RECENTLY_USED)
     return None if now - record.answered_at <= max_age else CHECKING
 
 
 def describe_answer(record: ActivityRecord) -> Condition:
     """Return the condition that reports an answer other than idle."""
     if record.answer in USE_ANSWERS:
-        return new_condition(SlotCondition.WAITING, True, IN_USE, f"in use: {record.message}")
+        return new_condition(SlotCondition.WAITING, True, IN_USE, USE_PREFIX + record.message)
     message = f"it may be in use, because its activity check failed: {record.message}"
     failure = new_condition(SlotCondition.WAITING, True, UNKNOWN, message)
     return MEASURING if record.answer is Activity.MEASURING else failure

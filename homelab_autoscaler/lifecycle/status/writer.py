@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 from homelab_api.conditions import merge_conditions, without_conditions
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.claim.status import publish_condition_warnings
-from homelab_autoscaler.energy.record import record_energy
+from homelab_autoscaler.energy.record import has_outdated_watts, record_energy
 from homelab_autoscaler.lifecycle.status.display_status import describe_status
 from homelab_autoscaler.lifecycle.status.ready_condition import ready_condition
 from homelab_autoscaler.phase import derive, expire_history, record_display_status, record_health, record_phase
@@ -141,8 +141,7 @@ class SlotStatusWriter:
         status = dict(fields)
         if why_format_unreadable(slot):
             status = only_display_status(fields)
-        elif "phase" in fields or "powerState" in fields:
-            # The energy record is only updated together with one of these fields.
+        elif fields.keys() & {"phase", "powerState", "displayStatus"} or has_outdated_watts(slot):
             status |= record_energy(slot, self.metering.sample(snapshot))
         if conditions != slot.status.conditions:
             status["conditions"] = [entry.to_json() for entry in conditions]

@@ -177,9 +177,11 @@ def window_requests(states: ScheduleStateCache, inputs: RequestInput) -> Iterato
         yield MachineRequest(SCHEDULE, "grace period", decided.timestamps.grace_ends_at, wakes=False, is_polled=True)
     elif state.is_open and schedule.spec.mode is not Mode.ON_DEMAND and (claim or not state.blocking_error):
         until = state.change.at if state.change else None
-        yield MachineRequest(SCHEDULE, until=until, wakes=bool(claim) or not is_outdated, is_polled=is_outdated)
+        yield MachineRequest(
+            SCHEDULE, schedule.name, until, wakes=bool(claim) or not is_outdated, is_polled=is_outdated
+        )
     elif is_unknown and claim and is_started(claim) and SCHEDULE in current_sources(claim):
-        yield MachineRequest(SCHEDULE, end="until the schedule can be evaluated")
+        yield MachineRequest(SCHEDULE, schedule.name, end="until the schedule can be evaluated")
 
 
 def _observe(scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot, operator: SourceState) -> ObservedMachine:

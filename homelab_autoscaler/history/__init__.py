@@ -1,0 +1,1 @@
+"""Records a machine's boots and monthly energy in its NodeHistory. Start with `update`. See docs/design/history.md."""

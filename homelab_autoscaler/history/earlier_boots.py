@@ -1,0 +1,58 @@
+"""Begins a history with the boots that the slot's status still lists, for example after an upgrade."""
+
+from itertools import pairwise
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.v2alpha1 import DisplayStatus, Reason
+from homelab_api.v2alpha1.history import BootRow, Ending, Gap, GapCause, History
+from homelab_autoscaler.claim.sources import SOURCES
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.history.sighting import Sighting
+
+_ON: Final = frozenset({DisplayStatus.STARTING, DisplayStatus.ON, DisplayStatus.STOPPING})
+_ENDINGS: Final[dict[str | None, Ending]] = {
+    **dict.fromkeys(
+        (Reason.IDLE, Reason.EXPIRED, Reason.UNCLAIMED, Reason.SCHEDULE_ENDED, Reason.NODE_DELETED),
+        Ending.NOT_REQUESTED,
+    ),
+    Reason.DELETED_BY_HAND: Ending.NOT_REQUESTED,
+    Reason.KEPT_OFF: Ending.OFF,
+    Reason.KILL_SWITCH: Ending.KILL_SWITCH,
+    Reason.UPS_SHED: Ending.POWER_CUT,
+}
+"""How a boot has ended, by the reason of its last claim."""
+
+
+def first_history(slot: Node, sighting: Sighting) -> History:
+    """Return the boots and reclaims before the sighting's boot. The status does not say what kept the machine on."""
+    changes = sorted(slot.status.display_status_history, key=lambda change: change.at)
+    rows, start = [], None
+    for change in changes:
+        if change.to in _ON:
+            start = start or change.at
+        elif start and change.to in {DisplayStatus.OFF, DisplayStatus.RECLAIMED}:
+            rows.append(_describe(slot, start, change.at))
+            start = None
+    if start and sighting.was_found_running:
+        rows.append(BootRow(start=start))
+    latest = sighting.boot.start if sighting.boot else sighting.at
+    gaps = [
+        Gap(start=change.at, until=following and following.at, cause=GapCause.RECLAIMED)
+        for change, following in pairwise([*changes, None])
+        if change and change.to is DisplayStatus.RECLAIMED
+    ]
+    boots = [row for row in rows if (row.until or row.start) <= latest]
+    return History(since=min([sighting.at, *(change.at for change in changes)]), boots=boots, gaps=gaps)
+
+
+def _describe(slot: Node, start: datetime, until: datetime) -> BootRow:
+    status, last = slot.status, slot.status.last_claim
+    reasons = [entry.reason for entry in status.recent_transitions if start < entry.at <= until]
+    ending = next((_ENDINGS[reason] for reason in reversed(reasons) if reason in _ENDINGS), Ending.UNKNOWN)
+    is_last_claim = last and last.requested_at and last.finished_at and last.requested_at <= start < last.finished_at
+    source = SOURCES.get(last.call or "") if last and is_last_claim else None
+    return BootRow(start=start, until=until, woken_by=source.description if source else "", ending=ending)
