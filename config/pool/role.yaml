@@ -47,6 +47,7 @@ rules:
   verbs:
   - create
   - get
+  - list
   - patch
 - apiGroups:
   - batch

@@ -98,7 +98,7 @@ class HistoryReconciler:
                 f"For details, run `homelab-autoscaler history {slot.name}`"
             )
             deps.recorder.event(slot, "Warning", events.NOT_SLEEPING, message)
-        return Result(requeue_after=verdict.recheck_at and (verdict.recheck_at - now).total_seconds())
+        return Result(requeue_after=(verdict.recheck_at - now).total_seconds() if verdict.recheck_at else None)
 
     def _clock_wait(self, history: History, now: datetime) -> float:
         """Return the seconds to wait for a clock that may be wrong, because it would expire the whole history."""

@@ -104,8 +104,9 @@ def within_limits(history: History) -> History:
     while boots and _size(boots[-1]) > MAX_BOOTS_SIZE:
         boots[-1] = boots[-1].model_copy(update={"stretches": boots[-1].stretches[1:]})
     gaps = history.gaps[-MAX_GAPS:]
-    dropped = [*history.boots[: len(history.boots) - len(boots)], *history.gaps[: len(history.gaps) - len(gaps)]]
-    since = max(filter(None, [history.since, *(entry.until for entry in dropped)]), default=None)
+    dropped_ends = [row.until for row in history.boots[: len(history.boots) - len(boots)]]
+    dropped_ends += [gap.until for gap in history.gaps[: len(history.gaps) - len(gaps)]]
+    since = max(filter(None, [history.since, *dropped_ends]), default=None)
     return history.model_copy(update={"boots": boots, "gaps": gaps, "since": since})
 
 

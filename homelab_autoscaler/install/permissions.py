@@ -117,7 +117,13 @@ MANAGER_PERMISSIONS: Final = (
         "informer; uncached check; owners' reclaim requests; finalizer; cleanup when the slot is deleted",
     ),
     Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodereclaims/status", ("patch",), "status updates"),
-    Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodehistories", ("create", "get", "patch"), "boots and energy"),
+    Permission(
+        PermissionScope.POOLS,
+        _INFRA_GROUP,
+        "nodehistories",
+        ("create", "get", "list", "patch"),
+        "boots and energy; the web UI",
+    ),
     Permission(PermissionScope.POOLS, "batch", "jobs", ("list", "watch"), "informer; uncached check"),
     Permission(
         PermissionScope.JOBS,

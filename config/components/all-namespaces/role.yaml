@@ -46,6 +46,7 @@ rules:
   verbs:
   - create
   - get
+  - list
   - patch
 - apiGroups:
   - batch
