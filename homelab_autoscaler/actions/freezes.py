@@ -8,7 +8,9 @@ from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.saved.marker import is_restored
-from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.freeze import Freeze, find_active_freeze
+from homelab_autoscaler.slot.power_cut import find_power_cut
+from homelab_autoscaler.views.operator import read_operator_status
 from homelab_autoscaler.views.times import format_time_span
 
 if TYPE_CHECKING:
@@ -19,12 +21,14 @@ if TYPE_CHECKING:
 
 def freeze(actor: Actor, group: Group, until: datetime, reason: str = "") -> Outcome:
     """Freeze the pool until a time at most `MAX_FREEZE_DURATION` away. This replaces an earlier freeze."""
-    now = actor.clock.now()
+    now, earlier, operator = actor.clock.now(), Freeze.read(group), read_operator_status(actor.client, actor.clock)
     annotation = Freeze(until=until, since=_freeze_start(group, now), reason=actor.with_name(reason))
     _set_freeze_annotation(actor.client, group, annotation.serialize())
-    return Outcome(
-        [f'pool "{group.name}" frozen until {actor.format_time(until)}, for {format_time_span(until - now)}']
-    )
+    end = f"{actor.format_time(until)}, for {format_time_span(until - now)}"
+    replaced = f". Before, it was {_describe(actor, earlier)}" if earlier and earlier.is_active(now) else ""
+    outcome = Outcome([f'pool "{group.name}" frozen until {end}{replaced}'])
+    outcome.warn(operator.warning and f"the freeze is stored, but {operator.warning}")
+    return outcome
 
 
 def freeze_at_least(actor: Actor, group: Group, until: datetime, reason: str = "") -> Outcome:
@@ -46,8 +50,12 @@ def unfreeze(actor: Actor, group: Group) -> Outcome:
         if current is None and not is_restored(group):
             _set_freeze_annotation(actor.client, group, ended)
         return Outcome([f'pool "{group.name}" is not frozen'])
-    _set_freeze_annotation(actor.client, group, ended)
-    return Outcome([f'pool "{group.name}" unfrozen. Before, it was {_describe(actor, current)}'])
+    obstacle = read_operator_status(actor.client, actor.clock).obstacle(f'pool "{group.name}"')
+    written = _set_freeze_annotation(actor.client, group, ended)
+    outcome = Outcome([f'pool "{group.name}" unfrozen. Before, it was {_describe(actor, current)}'])
+    remaining = find_active_freeze(written, actor.clock.now()) or find_power_cut(written)
+    outcome.warn(obstacle or (remaining.message if remaining else ""))
+    return outcome
 
 
 def _describe(actor: Actor, current: Freeze) -> str:
@@ -63,10 +71,10 @@ def _freeze_start(group: Group, now: datetime) -> datetime:
     return now.replace(microsecond=0)
 
 
-def _set_freeze_annotation(client: Client, group: Group, value: str) -> None:
-    """Set the freeze annotation.
+def _set_freeze_annotation(client: Client, group: Group, value: str) -> Group:
+    """Set the freeze annotation, and return the updated pool.
 
     The UID in the patch makes it fail if the pool was deleted and re-created with the same name.
     """
     metadata = {"uid": group.uid, "annotations": {Freeze.annotation: value}}
-    client.patch(Group, group.name, group.namespace, MergePatch({"metadata": metadata}))
+    return client.patch(Group, group.name, group.namespace, MergePatch({"metadata": metadata}))

@@ -8,10 +8,13 @@ from homelab_api.meta import ObjectMeta
 from homelab_api.v2alpha1 import Node, NodeReclaim, NodeReclaimSpec, ReclaimSource, SlotRef
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.errors import ActionError
-from homelab_autoscaler.actions.lookup import list_slot_schedules, unreconciled_slots_warning
+from homelab_autoscaler.actions.forecasts import add_forecast
+from homelab_autoscaler.actions.lookup import list_slot_schedules
 from homelab_autoscaler.actions.pods import node_client, require_known_node
 from homelab_autoscaler.reclaim.auto_return import RECLAIM_ANNOTATIONS, field_disabled_by_reclaim
 from homelab_autoscaler.runtime import AlreadyExistsError, Client, MergePatch, NotFoundError, get_or_none
+from homelab_autoscaler.views.operator import read_operator_status
+from homelab_autoscaler.views.outlook import Outlook
 
 
 def reclaim(actor: Actor, target: Node | ScheduledMachine, reason: str = "") -> Outcome:
@@ -25,15 +28,19 @@ def reclaim(actor: Actor, target: Node | ScheduledMachine, reason: str = "") -> 
     Raises:
         ActionError: The slot is already reclaimed, or the Cluster API machine is not in the cluster.
     """
-    outcome = Outcome([f"{target.name} reclaimed"])
+    name, stored = target.name, f"the reclaim of {target.name} is stored"
     if isinstance(target, ScheduledMachine):
         require_known_node(target)
+        obstacle = read_operator_status(actor.client, actor.clock).obstacle(name)
         with node_client(actor, target) as client:
             _reclaim_capi_machine(client, target, actor.with_name(reason))
-    else:
-        _reclaim_slot(actor.client, target, actor.with_name(reason))
-        outcome.warn(unreconciled_slots_warning(actor.client, [target], target.namespace))
-    return outcome
+        return Outcome([stored], [obstacle]) if obstacle else Outcome([f"{name} reclaimed"])
+    outlook = Outlook.read(actor.client, actor.clock, target)
+    _reclaim_slot(actor.client, target, actor.with_name(reason))
+    forecast = outlook.after_reclaim()
+    if forecast.is_blocked:
+        return add_forecast(Outcome([stored]), actor, outlook, forecast)
+    return Outcome([f"{name} reclaimed{', which ends its mode on' if outlook.snapshot.stored_requests.on else ''}"])
 
 
 def return_machine(actor: Actor, target: Node | ScheduledMachine, *, keep_disabled: bool = False) -> Outcome:
@@ -43,8 +50,17 @@ def return_machine(actor: Actor, target: Node | ScheduledMachine, *, keep_disabl
         ActionError: The machine is not reclaimed, or `keep_disabled` is set for a Cluster API machine.
     """
     if isinstance(target, ScheduledMachine):
-        return Outcome([_return_capi_machine(actor.client, target, keep_disabled=keep_disabled)])
-    return Outcome([_return_slot(actor.client, target, keep_disabled=keep_disabled)])
+        obstacle = read_operator_status(actor.client, actor.clock).obstacle(target.name)
+        returned = _return_capi_machine(actor.client, target, keep_disabled=keep_disabled)
+        if obstacle:
+            return Outcome([_describe_schedule(returned)], [obstacle])
+        joins = "; its machine joins the cluster when a window is open" if returned.spec.is_enabled else ""
+        return Outcome([_describe_schedule(returned) + joins])
+    outlook = Outlook.read(actor.client, actor.clock, target)
+    schedules = _return_slot(actor.client, target, keep_disabled=keep_disabled)
+    result = f"the return of {target.name} is stored" if outlook.why_unattended else f"{target.name} returned"
+    outcome, forecast = Outcome(["; ".join([result, *map(_describe_schedule, schedules)])]), outlook.after_return()
+    return add_forecast(outcome, actor, outlook, forecast) if forecast.is_blocked else outcome
 
 
 def find_reclaim(client: Client, slot: Node) -> NodeReclaim | None:
@@ -85,8 +101,8 @@ def _reclaim_capi_machine(client: Client, machine: ScheduledMachine, reason: str
         raise ActionError(not_in_cluster_message) from None
 
 
-def _return_slot(client: Client, slot: Node, *, keep_disabled: bool) -> str:
-    """Delete the slot's NodeReclaim and return the confirmation message."""
+def _return_slot(client: Client, slot: Node, *, keep_disabled: bool) -> list[ScheduledMachine]:
+    """Delete the slot's NodeReclaim, and return the schedules that the reclaim had disabled."""
     node_reclaim = find_reclaim(client, slot)
     if node_reclaim is None:
         raise ActionError(f"cannot return {slot.name}: it is not reclaimed")
@@ -95,11 +111,11 @@ def _return_slot(client: Client, slot: Node, *, keep_disabled: bool) -> str:
     if not keep_disabled:
         # Repeat this step, because a reclaim that was still removing pods may have disabled the schedule again.
         reenabled |= _reenable_schedules(client, list_slot_schedules(client, slot))
-    return "; ".join([f"{slot.name} returned", *map(_describe_schedule, reenabled.values())])
+    return list(reenabled.values())
 
 
-def _return_capi_machine(client: Client, machine: ScheduledMachine, *, keep_disabled: bool) -> str:
-    """End the reclaim of a Cluster API machine by enabling its schedule, and return the confirmation message."""
+def _return_capi_machine(client: Client, machine: ScheduledMachine, *, keep_disabled: bool) -> ScheduledMachine:
+    """End the reclaim of a Cluster API machine by enabling its schedule, and return that schedule."""
     if keep_disabled:
         raise ActionError(
             f"cannot return sm/{machine.name} with --keep-disabled: a Cluster API machine is returned by enabling its "
@@ -108,8 +124,7 @@ def _return_capi_machine(client: Client, machine: ScheduledMachine, *, keep_disa
     returned = _reenable_schedules(client, [machine]).get(machine.name)
     if returned is None:
         raise ActionError(f"cannot return sm/{machine.name}: it is not reclaimed")
-    outlook = "; its machine joins the cluster when a window is open" if returned.spec.is_enabled else ""
-    return _describe_schedule(returned) + outlook
+    return returned
 
 
 def _describe_schedule(machine: ScheduledMachine) -> str:

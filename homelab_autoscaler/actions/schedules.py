@@ -4,16 +4,20 @@ from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
+from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.errors import ActionError, InvalidInputError
+from homelab_autoscaler.actions.forecasts import add_forecast
 from homelab_autoscaler.actions.times import parse_length
-from homelab_autoscaler.runtime import ConflictError, patch_metadata
+from homelab_autoscaler.runtime import ConflictError, get_or_none, patch_metadata
 from homelab_autoscaler.saved.marker import is_restored
-from homelab_autoscaler.schedule.evaluation import current_calendar
+from homelab_autoscaler.schedule.evaluation import current_calendar, evaluate_schedule
 from homelab_autoscaler.schedule.parser import format_override, parse_override, parse_schedule, validate_spec
 from homelab_autoscaler.schedule.validation import Blocks
 from homelab_autoscaler.schedule.window import SEARCH_HORIZON, Calendar, ScheduleOverride, is_window_open, next_change
 from homelab_autoscaler.util.time_zones import to_utc_second
+from homelab_autoscaler.views.operator import read_operator_status
+from homelab_autoscaler.views.outlook import Outlook
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -73,15 +77,48 @@ def follow(actor: Actor, machine: ScheduledMachine) -> Outcome:
     return _override(actor, machine, lambda *_: None)
 
 
+def describe_replaced(
+    current: ScheduleOverride | None, *, opens: bool, now: datetime, format_time: Callable[[datetime], str]
+) -> str:
+    """Return what a new extension (`opens`) or skip erases, or "". A schedule has only one override at a time."""
+    if current is None or current.until <= now or current.open is opens:
+        return ""
+    until = format_time(current.until)
+    if opens:
+        return f"this replaces the skip until {until}, so the normal hours apply again when the extra time ends"
+    return f"this replaces the extension until {until}"
+
+
 def _override(actor: Actor, machine: ScheduledMachine, compute_override: ComputeOverride) -> Outcome:
-    now = actor.clock.now()
+    now, earlier = actor.clock.now(), parse_override(machine.metadata.annotations)
+    slot = find_scheduled_slot(actor.client, machine)
+    outlook = Outlook.read(actor.client, actor.clock, slot) if slot else None
+    operator = outlook.operator if outlook else read_operator_status(actor.client, actor.clock)
+    was_open = evaluate_schedule(machine, now).is_open
     machine = _apply_override(actor.client, machine, now, compute_override)
     override = parse_override(machine.metadata.annotations)
     if override is None or override.until <= now:
-        return Outcome([f'schedule "{machine.name}" follows its normal hours again'], written=machine)
-    until = actor.format_time(override.until)
-    state = "open" if override.open else "closed"
-    return Outcome([f'schedule "{machine.name}" is kept {state} until {until}'], written=machine)
+        undone = f". Before, it was {_describe(actor, earlier)}" if earlier and now < earlier.until else ""
+        outcome = Outcome([f'schedule "{machine.name}" follows its normal hours again{undone}'], written=machine)
+    else:
+        outcome = Outcome([f'schedule "{machine.name}" is {_describe(actor, override)}'], written=machine)
+        outcome.warn(describe_replaced(earlier, opens=override.open, now=now, format_time=actor.format_time))
+    is_open = evaluate_schedule(machine, now).is_open
+    if outlook is None or not (is_open or was_open):
+        outcome.warn(operator.obstacle((slot or machine).name))
+        return outcome
+    forecast = outlook.after_window_opens() if is_open else outlook.after_window_closes()
+    return add_forecast(outcome, actor, outlook, forecast)
+
+
+def find_scheduled_slot(client: Client, machine: ScheduledMachine) -> Node | None:
+    """Return the schedule's slot, or None if it has none."""
+    slot_ref = machine.spec.slot_ref
+    return get_or_none(client, Node, slot_ref.name, machine.namespace) if slot_ref else None
+
+
+def _describe(actor: Actor, override: ScheduleOverride) -> str:
+    return f"kept {'open' if override.open else 'closed'} until {actor.format_time(override.until)}"
 
 
 def _apply_override(

@@ -36,7 +36,7 @@ from homelab_autoscaler.runtime import (
     load_config,
 )
 from homelab_autoscaler.runtime.client import Transport
-from homelab_autoscaler.views.operator import why_operator_stopped
+from homelab_autoscaler.views.operator import OperatorStatus, read_operator_status
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
@@ -216,7 +216,7 @@ def open_cluster(
 ) -> Iterator[Cluster]:
     """Yield the cluster that the flags select. As in kubectl, `--all-namespaces` overrides `--namespace`.
 
-    It first warns if the operator is not running.
+    It first warns if the operator has stopped. A missing operator is normal for some commands, such as `init`.
 
     Raises:
         UsageError: There is no usable client configuration.
@@ -227,8 +227,8 @@ def open_cluster(
     transport = Transport(config, clock, on_date=clock.observe_date)
     client = Client(config, clock, transport=transport, field_manager="homelab-autoscaler-cli")
     try:
-        if COMPLETE_VARIABLE not in os.environ:
-            warn(why_operator_stopped(client, clock))
+        if COMPLETE_VARIABLE not in os.environ and read_operator_status(client, clock) is OperatorStatus.STOPPED:
+            warn(OperatorStatus.STOPPED.warning)
         yield Cluster(
             client,
             clock,

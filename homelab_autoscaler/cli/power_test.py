@@ -49,6 +49,7 @@ from homelab_autoscaler.slot.power_test import (
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
 from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
+from homelab_autoscaler.views.operator import read_operator_status
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -198,7 +199,9 @@ class PowerCycleRunner:
 
     def _blocking_reason(self, slot_state: AvailabilityInput) -> str:
         """Return the first reason why the machine cannot be tested now, or "" if there is none."""
-        now = self._clock.now()
+        now, operator = self._clock.now(), read_operator_status(self._client, self._clock)
+        if operator.is_down:
+            return operator.warning
         group = get_or_none(self._client, Group, self._slot.group, self._slot.namespace)
         closed_schedule = find_closed_schedule(self._client, self._slot, now)
         if closed_schedule:

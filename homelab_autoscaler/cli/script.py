@@ -53,7 +53,7 @@ class HeldMachine:
             self._goal = ready_goal(cluster, slot)
             forecast = Outlook.read(cluster.client, cluster.clock, slot).after_wake()
             warn(forecast.text if forecast.is_blocked else "")
-        return self._goal.progress(read_pool_snapshot(cluster.client, slot.namespace, cluster.clock))
+        return self._goal.current_progress(read_pool_snapshot(cluster.client, slot.namespace, cluster.clock))
 
     def extend(self) -> None:
         """Renew the request while the command runs. Warn once if that keeps failing, or the request is overruled."""

@@ -59,6 +59,12 @@ class Goal:
     progress: Callable[[PoolSnapshot], str | None]
     describe: Callable[[PoolSnapshot], str] | None = None
 
+    def current_progress(self, snapshot: PoolSnapshot) -> str | None:
+        """Like `progress`, but the status that a stopped operator has left behind does not count."""
+        if snapshot.operator.is_down:
+            return f"waiting, because {snapshot.operator.value}"
+        return self.progress(snapshot)
+
 
 def actor_for(cluster: Cluster) -> Actor:
     """Return the actor for the kubeconfig's user."""
@@ -215,7 +221,7 @@ def _wait(cluster: Cluster, goals: list[Goal], timeout: float, notice: str) -> l
         for index, previous in list(pending.items()):
             goal = goals[index]
             try:
-                progress = goal.progress(snapshots[goal.target.namespace])
+                progress = goal.current_progress(snapshots[goal.target.namespace])
             except CommandError as error:
                 failures.append(f"{goal.target.name} is not {goal.state}: {error}")
                 del pending[index]

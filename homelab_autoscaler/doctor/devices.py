@@ -11,7 +11,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1.node import MeterRecord
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck, Finding
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps, meter_ids, wake_on_lan_mac
-from homelab_autoscaler.lifecycle.observation.snapshot_readers import slot_of_scheduled_machine
+from homelab_autoscaler.lifecycle.rules import left_on
 from homelab_autoscaler.phase.observation import observe_probe
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import USE_ANSWERS, Activity
@@ -19,9 +19,7 @@ from homelab_autoscaler.slot.device_conflicts import find_lost_device, index_by_
 from homelab_autoscaler.slot.machine_addresses import hosts_of_node, parse_ip
 from homelab_autoscaler.slot.power_test import STARTUP_CHANGED, has_passed_test, needs_retest, power_test_advice
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
-from homelab_autoscaler.slot.reclaim_request import is_reclaimable
 from homelab_autoscaler.slot.requests import StoredRequests
-from homelab_autoscaler.views.power_off import is_wake_only, why_stays_on
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -112,19 +110,12 @@ def check_activity(state: DoctorState) -> Iterator[Finding]:
             yield check.failed(
                 result.message, state.name_of(slot), fix="Correct this. Until then, the machine stays on."
             )
-    for slot in state.slots:
-        key = f"{slot.namespace}/{slot.name}"
-        schedules = [entry for entry in state.schedules or () if key in slot_of_scheduled_machine(entry)]
-        if (reason := why_stays_on(slot, by_user=False)) not in {"", STARTUP_CHANGED} and not is_wake_only(slot):
-            who = "The operator never" if why_stays_on(slot) else "Only a user or a power cut"
-            message = f"{who} powers the machine off, because {reason}."
-            yield check.warning(message, state.name_of(slot), fix="Set spec.activityCheck of the slot.")
-        elif slot.spec.activity_check is None and is_reclaimable(slot, schedules):
-            yield check.warning(
-                "The machine has killIfCommands but no activity check, so it can be powered off while it is in use.",
-                state.name_of(slot),
-                fix="Run `homelab-autoscaler init` for the machine again, or set spec.activityCheck.",
-            )
+    for snapshot in state.snapshots():
+        causes = (left_on.host_without_check, left_on.standalone_without_check, left_on.owner_without_check)
+        if reason := next(filter(None, (cause(snapshot) for cause in causes)), ""):
+            problem, _, fix = reason.partition(". ")
+            message = f"The machine stays on, because {problem}."
+            yield check.warning(message, state.name_of(snapshot.slot), fix=f"{fix}.")
 
 
 def check_shared_devices(state: DoctorState) -> Iterator[Finding]:

@@ -14,10 +14,10 @@ from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
 from homelab_autoscaler.doctor.finding import DoctorCheck
 from homelab_autoscaler.doctor.neighbours import Service, texts_at, values_at
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps
+from homelab_autoscaler.lifecycle.rules import left_on
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.slot.depends_on import paths_to_hosts
 from homelab_autoscaler.slot.machine_addresses import hosts_of
-from homelab_autoscaler.views.power_off import why_stays_on
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -38,7 +38,8 @@ def check_nut_server(state: DoctorState, group: Group) -> Iterator[Finding]:
     """Warn if the pool's NUT server depends on a machine of any pool."""
     address = group.spec.ups.nut.address if group.spec.ups else ""
     found = _find_machines(state, f"nut://{address}", state.target.operator_namespace or names.DEFAULT_NAMESPACE)
-    if hosts := ", ".join(state.name_of(slot) for slot in found if not why_stays_on(slot)):
+    always_on = {it.key for it in state.snapshots() if left_on.no_shutdown_method(it) or left_on.host_without_check(it)}
+    if hosts := ", ".join(state.name_of(slot) for slot in found if (slot.namespace, slot.name) not in always_on):
         message = (
             f"The NUT server {address} runs on {hosts}, which the operator can power off. The UPS is then "
             "unreachable, so the pool stays off after a power cut."

@@ -31,15 +31,19 @@ from homelab_autoscaler.reclaim.agent_health import list_agent_pods
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, KindNotServedError, NotFoundError
 from homelab_autoscaler.runtime.client.reviews import ServiceAccount
 from homelab_autoscaler.schedule.validation import K0SMOTRON
+from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.node_slots import node_slots
 from homelab_autoscaler.slot.record import operator_only_annotations
 from homelab_autoscaler.util.sorting import natural_key
-from homelab_autoscaler.views.snapshot import list_if_served
+from homelab_autoscaler.views.linked_snapshot import linked_snapshot
+from homelab_autoscaler.views.machine import group_by_slot
+from homelab_autoscaler.views.snapshot import PoolSnapshot, list_if_served
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
     from homelab_autoscaler.demand.pod_fit.fit import Room
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Client, Clock
     from homelab_autoscaler.slot.probe_record import ProbeResult
 
@@ -194,6 +198,18 @@ class DoctorState:
         for slot in node_slots(self.slots):
             if group := view.group_of(slot):
                 yield slot, group, expected_room(slot, group, view.node_of(slot))
+
+    def snapshots(self) -> list[SlotSnapshot]:
+        """Return each slot with its related objects, as the operator's rules read them."""
+        objects = PoolSnapshot(
+            groups=self.groups,
+            slots=self.slots,
+            claims=self.claims,
+            nodes=self.nodes,
+            schedules=tuple(self.schedules or ()),
+            at=self.at,
+        )
+        return [linked_snapshot(machine, Settings.model_construct()) for machine in group_by_slot(objects)]
 
     def name_of(self, obj: KubeObject) -> str:
         """Return the object's name, with its namespace unless that is the only one checked."""

@@ -3,7 +3,6 @@
 import json
 import random
 import threading
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Final
 
@@ -20,7 +19,7 @@ from homelab_autoscaler.home_assistant.ownership import TopicsInUseError, check_
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.cache.backoff import Backoff, BackoffOptions
 from homelab_autoscaler.runtime.deadline import time_limit
-from homelab_autoscaler.views.operator import why_operator_stopped
+from homelab_autoscaler.views.operator import OperatorStatus, read_operator_status
 from homelab_autoscaler.views.snapshot import snapshot_from_cache
 
 if TYPE_CHECKING:
@@ -96,7 +95,7 @@ class Bridge:
         self._stale_since: float | None = None
         self._conflict = ""
         self._has_old_entities = False
-        self._operator_warning = ""
+        self._operator = OperatorStatus.NO_ANSWER
         self._active_at = self._lease_due_at = self._clock.monotonic()
         for informer in cache.informers():
             informer.add_handler(lambda _: self._wake(), name="home-assistant", direct=True)
@@ -178,11 +177,10 @@ class Bridge:
     def _update(self, connection: Connection) -> None:
         topics = self._topics
         if self._inbox.are_commands_due or self._clock.monotonic() >= self._lease_due_at:
-            # After an error, the last answer stands. A lasting error also makes the caches stale.
-            with suppress(ApiError), time_limit(self._clock, MAX_INTERVAL):
-                self._operator_warning = why_operator_stopped(self._runner.actor.client, self._clock)
+            self._operator = self._read_operator_status()
             self._lease_due_at = self._clock.monotonic() + _LEASE_INTERVAL
-        devices = self._reader.read(snapshot_from_cache(self._cache, self._clock.now()), self._operator_warning)
+        snapshot = snapshot_from_cache(self._cache, self._clock.now())
+        devices = self._reader.read(replace(snapshot, operator=self._operator))
         controls = {
             topics.command(device.id, control): (device, control)
             for device in devices.values()
@@ -205,7 +203,7 @@ class Bridge:
             self._publish(connection, {topics.availability: OFFLINE})
             return
         for command in reject_action_on_all_switches(commands):
-            result = self._runner.run(command, self._operator_warning)
+            result = self._runner.run(command)
             self._last_commands[command.device.id] = {"result": result, "at": format_time(self._clock.now())}
         if inbox.has_home_assistant_started and self._has_old_entities:
             for key, device in devices.items():  # The device's next message removes these entities.
@@ -234,6 +232,13 @@ class Bridge:
                 self._published[topic] = payload
                 if topic == self._topics.availability:
                     _log.info("published the availability", availability=payload, cluster=self._topics.cluster)
+
+    def _read_operator_status(self) -> OperatorStatus:
+        try:
+            with time_limit(self._clock, MAX_INTERVAL):
+                return read_operator_status(self._runner.actor.client, self._clock)
+        except ApiError:
+            return OperatorStatus.NO_ANSWER
 
     def _is_stale(self) -> bool:
         now = self._clock.monotonic()

@@ -109,8 +109,8 @@ class CommandRunner:
     actor: Actor
     freeze_duration: timedelta
 
-    def run(self, command: Command, operator_warning: str = "") -> str:
-        """Execute a command, and log and return its result. On success, the result includes `operator_warning`."""
+    def run(self, command: Command) -> str:
+        """Execute a command, and log and return its result."""
         target = command.device.target
         log = _log.bind(namespace=target.namespace, name=target.name, control=command.control, value=command.value)
         try:
@@ -120,7 +120,7 @@ class CommandRunner:
             log.warning("command not done", reason=str(error))
             verdict, detail = ("Failed", _UNKNOWN_RESULT) if _may_have_written(error) else ("Rejected", str(error))
         else:
-            lines = (operator_warning, *outcome.warnings, *outcome.messages)
+            lines = (*outcome.warnings, *outcome.messages)
             verdict, detail = "Done", "; ".join(line.rstrip(".") for line in lines if line)
             log.info("command done", result=detail)
         return sanitize_message(f"{verdict} ({CONTROLS[command.control]['name']}): {detail}", MAX_STATE_LENGTH)

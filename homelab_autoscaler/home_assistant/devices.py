@@ -13,6 +13,7 @@ from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.reclaim_request import is_reclaimable
 from homelab_autoscaler.slot.requests import Mode, current_mode
 from homelab_autoscaler.views.machine import group_by_slot
+from homelab_autoscaler.views.operator import OperatorStatus
 from homelab_autoscaler.views.pool import PoolReporter
 from homelab_autoscaler.views.requests import delay_lines, request_reports
 
@@ -100,41 +101,39 @@ class DeviceReader:
         self._offers_off = offers_off
         self._kwh_by_slot_uid: dict[str, float] = {}
 
-    def read(self, snapshot: PoolSnapshot, operator_warning: str = "") -> dict[str, HomeAssistantDevice]:
-        """Return the device of each slot and Group, by ID. `operator_warning` is "" while the operator runs."""
+    def read(self, snapshot: PoolSnapshot) -> dict[str, HomeAssistantDevice]:
+        """Return the device of each slot and Group, by ID."""
         report = self._reporter.report(snapshot)
         pools = {(pool.namespace, pool.name): pool for pool in report.groups}
         machines = {f"{machine.namespace}/{machine.name}": machine for machine in report.machines}
         devices = [self._pool(group, pools[group.namespace, group.name], snapshot.at) for group in snapshot.groups]
-        devices += [
-            self._machine(machine, machines.get(machine.key), operator_warning) for machine in group_by_slot(snapshot)
-        ]
+        devices += [self._machine(machine, machines.get(machine.key)) for machine in group_by_slot(snapshot)]
         for uid in self._kwh_by_slot_uid.keys() - {slot.uid for slot in snapshot.slots}:
             del self._kwh_by_slot_uid[uid]
         return {device.id: device for device in devices}
 
-    def _machine(
-        self, machine: MachineObjects, report: MachineReport | None, operator_warning: str
-    ) -> HomeAssistantDevice:
+    def _machine(self, machine: MachineObjects, report: MachineReport | None) -> HomeAssistantDevice:
         """Return a machine's device. `report` is None after an unexpected error, which must not remove the device."""
-        slot = machine.slot
+        slot, operator = machine.slot, machine.source.operator
         mode, until = current_mode(slot, machine.at)
+        is_current = not operator.are_statuses_outdated
         # "Wake for" always shows 0, because a scene skips an entity that already has the requested value.
         controls = {Control.MODE: mode.value, Control.WAKE: "", Control.WAKE_FOR: "0"}
         if is_reclaimable(slot, machine.schedules):
             controls[Control.RECLAIM] = ON if machine.reclaim and not machine.reclaim.deleting else OFF
         sensors = {
-            "running": (_IS_RUNNING.get(report.status) if report.on is None else report.on) if report else None,
-            "status": report.status if report else None,
-            "reason": sanitize_message(operator_warning or report.message, MAX_STATE_LENGTH) if report else None,
+            "running": _is_running(machine, report) if report else None,
+            "status": report.status if report and is_current else None,
+            "reason": sanitize_message(operator.warning or report.message, MAX_STATE_LENGTH) if report else None,
             "mode_until": format_time(until) if until else None,
-            "operator": not operator_warning,
+            "operator": False if operator.is_down else operator is OperatorStatus.RUNNING or None,
             "requests": sum(not request.overruled_by for request in slot.status.requests),
             "power": report.energy.watts if report else None,
             "energy": self._highest_total(slot, report.energy.kwh_total if report else None),
         }
+        delays = delay_lines(slot) if is_current else ()
         return HomeAssistantDevice(
-            slot, sensors, self._offered(controls), self._offers_off, request_reports(slot), delay_lines(slot)
+            slot, sensors, self._offered(controls), self._offers_off, request_reports(slot), delays
         )
 
     def _pool(self, group: Group, report: GroupReport, now: datetime) -> HomeAssistantDevice:
@@ -157,6 +156,12 @@ class DeviceReader:
         if kwh is not None:
             self._kwh_by_slot_uid[slot.uid] = max(round(kwh, 3), self._kwh_by_slot_uid.get(slot.uid, 0.0))
         return self._kwh_by_slot_uid.get(slot.uid)
+
+
+def _is_running(machine: MachineObjects, report: MachineReport) -> bool | None:
+    if machine.source.operator.are_statuses_outdated:
+        return None if machine.slot.spec.probe else report.on  # Only the operator probes a standalone machine.
+    return _IS_RUNNING.get(report.status) if report.on is None else report.on
 
 
 def find_user_freeze(group: Group, now: datetime) -> Freeze | None:

@@ -8,7 +8,6 @@ from homelab_api.conditions import find_condition, sanitize_message
 from homelab_api.v2alpha1 import Reason, SlotCondition
 from homelab_autoscaler.claim.sources import CONNECTION
 from homelab_autoscaler.connections.targets import build_target
-from homelab_autoscaler.history.causes import describe_waker as describe_waker
 from homelab_autoscaler.lifecycle.rules.requests import RequestInput, SourceState, Veto, find_veto
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules

@@ -25,6 +25,7 @@ from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.views.energy import last_claim_figures
 from homelab_autoscaler.views.explain.details import job_state
 from homelab_autoscaler.views.explain.slot import explain_slot
+from homelab_autoscaler.views.explain.unattended import with_operator_status
 from homelab_autoscaler.views.history import recent_boots, status_transitions
 from homelab_autoscaler.views.machine import find_machine, group_by_slot
 from homelab_autoscaler.views.models import ClaimReport, JobReport, MachineDetail
@@ -95,6 +96,7 @@ class MachineDetailReader:
             explanation = explain_slot(
                 slot_snapshot, self._settings, commands, schedule_text, closed_schedule, others=others
             )
+            explanation = with_operator_status(explanation, snapshot.operator, commands)
         return MachineDetail(
             machine=report,
             ups=ups_report(machine.group),

@@ -23,6 +23,7 @@ from homelab_autoscaler.phase import Operation
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from homelab_api.v2alpha1.request import PowerObstacle
     from homelab_autoscaler.claim.sources import Source
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
@@ -53,12 +54,14 @@ def startup_hindrances(snapshot: SlotSnapshot, settings: Settings, source: Sourc
     """Return what would hinder a startup if the source requested the machine now."""
     # A claim that has ended does not serve the new request.
     requested = replace(snapshot, claims=tuple(filter(None, [snapshot.live_claim])))
-    return _with_reported(snapshot, _evaluate(Operation.START_NODE, requested, settings, [MachineRequest(source)]))
+    evaluated = _evaluate(Operation.START_NODE, requested, settings, [MachineRequest(source)])
+    return _with_reported(snapshot, [it for it in snapshot.slot.status.obstacles if it.blocks_power_on], evaluated)
 
 
 def shutdown_hindrances(current: SlotSnapshot, changed: SlotSnapshot, settings: Settings) -> list[Hindrance]:
     """Return what would hinder a shutdown if nothing requested the machine. `changed` is `current` after an action."""
-    found = _with_reported(current, _evaluate(Operation.SHUTDOWN_NODE, changed, settings, []))
+    evaluated = _evaluate(Operation.SHUTDOWN_NODE, changed, settings, [])
+    found = _with_reported(current, current.slot.status.obstacles, evaluated)
     delays = current.slot.status.power_off_delays
     if not delays or changed.is_forced_off != current.is_forced_off:
         return found
@@ -81,10 +84,14 @@ def _evaluate(
         yield Hindrance(delay.reason, message, result in _FINAL or has_no_end, result is FROZEN, result in _DRAINS)
 
 
-def _with_reported(snapshot: SlotSnapshot, evaluated: Iterator[Hindrance]) -> list[Hindrance]:
+def _with_reported(
+    snapshot: SlotSnapshot, obstacles: list[PowerObstacle], evaluated: Iterator[Hindrance]
+) -> list[Hindrance]:
     """Put the obstacles that the operator has reported first. They replace those with the same reason."""
     invalid = find_condition(snapshot.slot.status.conditions, SlotCondition.INVALID_SLOT)
-    reported = {invalid.type: invalid.message} if invalid else {}
+    reported = {entry.reason: entry.message for entry in obstacles}
+    if invalid is not None:
+        reported[invalid.type] = invalid.message
     return [
         *(Hindrance(reason, message.rstrip("."), is_obstacle=True) for reason, message in reported.items()),
         *(entry for entry in evaluated if entry.reason not in reported),

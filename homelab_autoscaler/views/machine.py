@@ -103,6 +103,7 @@ class MachineObjects:
             self.duplicate_slots,
             self.pod_count,
             self.unread,
+            self.source.operator,
             self.at.timestamp() // 60,
         )
 

@@ -18,10 +18,6 @@ MAX_CLOCK_SKEW: Final = timedelta(seconds=5)
 _HANDOVER_TIME: Final = timedelta(seconds=15)
 """During a rollout, the old leader releases the Lease a few seconds before the new one acquires it."""
 _FIX: Final = "Run `homelab-autoscaler doctor` for details"
-OPERATOR_STOPPED: Final = (
-    "the operator is not running, so no machine is powered on or off, and statuses are outdated. Run "
-    "`homelab-autoscaler doctor` for details"
-)
 
 
 class OperatorStatus(Enum):
@@ -37,6 +33,11 @@ class OperatorStatus(Enum):
     def is_down(self) -> bool:
         """Whether the operator is known not to run."""
         return self in {OperatorStatus.STOPPED, OperatorStatus.NO_LEASE}
+
+    @property
+    def are_statuses_outdated(self) -> bool:
+        """Whether what the operator has reported is known not to be kept up to date."""
+        return self.is_down or self is OperatorStatus.NO_ANSWER
 
     @property
     def warning(self) -> str:
@@ -68,19 +69,6 @@ def read_operator_status(client: Client, clock: Clock) -> OperatorStatus:
     if not leases:
         return OperatorStatus.NO_LEASE
     return OperatorStatus.STOPPED if have_expired(leases, clock.now()) else OperatorStatus.RUNNING
-
-
-def why_operator_stopped(client: Client, clock: Clock) -> str:
-    """Return a warning if the operator is known to have stopped, or "".
-
-    Raises:
-        ApiError: The request failed for another reason than a missing permission.
-    """
-    try:
-        leases = client.list(Lease, field_selector=f"metadata.name={LEADER_LEASE}").items
-    except ForbiddenError:
-        return ""
-    return OPERATOR_STOPPED if have_expired(leases, clock.now()) else ""
 
 
 def have_expired(leases: Sequence[Lease], now: datetime) -> bool:

@@ -22,6 +22,7 @@ from homelab_autoscaler.claim.sources import (
     SOURCES,
     WAKE,
 )
+from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.base import OperatorState
 from homelab_autoscaler.lifecycle.observation.slot_objects import effective_schedule
 from homelab_autoscaler.lifecycle.rules.activity import current_check
@@ -165,9 +166,10 @@ class Outlook:
             return Forecast(f"{self._name} is no longer reserved for its owner, but {freeze.message}", is_blocked=True)
         return Forecast(f"the operator manages the power of {self._name} again")
 
-    def find_obstacle(self) -> Hindrance | None:
+    def find_obstacle(self, *, if_set_to_off: bool = False) -> Hindrance | None:
         """Return what keeps the machine on after its last request has ended, apart from a freeze, or None."""
-        hindrances = shutdown_hindrances(self.snapshot, self.snapshot, _SETTINGS)
+        snapshot = self._with_mode(off=Off(set_at=self.snapshot.now)) if if_set_to_off else self.snapshot
+        hindrances = shutdown_hindrances(self.snapshot, snapshot, _SETTINGS)
         return next((entry for entry in hindrances if entry.is_obstacle and not entry.is_freeze), None)
 
     def describe_later_power_off(self) -> str:
@@ -199,6 +201,10 @@ class Outlook:
         protection = OperatorState.protection.removal_reason(snapshot.node_name, snapshot.node, snapshot.slot)
         if reason := snapshot.namespace_conflict or protection:
             return Forecast(f"the pods of {self._name} are not deleted, because {reason}", is_blocked=True)
+        # Without the node, it is unknown whether this is the kind of protection that also applies to a reclaim.
+        protected = [it.message for it in snapshot.slot.status.obstacles if it.reason == events.NODE_PROTECTED]
+        if protected and snapshot.node is None:
+            return Forecast(f"the pods of {self._name} may stay: {protected[0]}", is_blocked=True, removes_pods=True)
         return Forecast(f"{self._name} leaves the cluster immediately, and {untouched}", removes_pods=True)
 
     def _with_requests(self, snapshot: SlotSnapshot, requests: Sequence[RequestStatus]) -> Forecast:
@@ -245,7 +251,7 @@ class Outlook:
             return Forecast(problem, is_blocked=True, removes_pods=has_pods)
         if snapshot.is_reclaimed and not snapshot.is_returning:
             return Forecast(f"{name} is reclaimed, so it stays as it is until it is returned", is_blocked=True)
-        is_silent = snapshot.boot.state in {State.STARTING, State.SILENT}
+        is_silent = snapshot.boot.is_silent
         if _is_off(snapshot) and not (is_silent and snapshot.is_forced):
             return Forecast(f"{name} stays off")
         if hindrances := shutdown_hindrances(self.snapshot, replace(snapshot, reclaim=None), _SETTINGS):

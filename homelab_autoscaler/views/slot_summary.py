@@ -11,6 +11,7 @@ from homelab_autoscaler.lifecycle.status.display_status import NOT_REQUESTED
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.requests import Mode, current_mode
 from homelab_autoscaler.views.connections import connection_report, describe_ports
 from homelab_autoscaler.views.demand import backoff_ends, idle_report
@@ -79,7 +80,12 @@ def summarize_slot(
     if waits_for_window and not closed and slot.spec.wake_on_connection:
         connections = connection_report(machine.slot_snapshot(settings), settings)
         reason += f"; {describe_ports(slot)} wakes it" if connections and not connections.blocked_by else ""
-    has_read = machine.has_read(NodeClaim, CoreNode)
+    operator = machine.source.operator
+    if operator.are_statuses_outdated and slot.status.display_status and not slot.spec.unsupported_reason:
+        reason = f"this is the last reported status, because {operator.value}"
+    # An idle timeout has no effect without the operator, or during a freeze.
+    is_managed = not operator.are_statuses_outdated and find_active_freeze(machine.group, machine.at) is None
+    has_maintenance = machine.has_read(NodeClaim, CoreNode) and not operator.are_statuses_outdated
     return SlotSummary(
         slot=slot.name,
         group=slot.group,
@@ -92,9 +98,9 @@ def summarize_slot(
         requester=describe_requester(claim) if claim else "",
         since=slot.status.display_status_since,
         reason=reason,
-        idle=idle_report(claim, machine.group),
+        idle=idle_report(claim, machine.group) if is_managed else None,
         wake_backoff_until=max(backoff_ends(slot, machine.at).values(), default=None),
-        maintenance=maintenance_report(machine.slot_snapshot(settings), settings) if has_read else None,
+        maintenance=maintenance_report(machine.slot_snapshot(settings), settings) if has_maintenance else None,
         shed=claim is None and is_shed(slot, machine.group, machine.at),
     )
 

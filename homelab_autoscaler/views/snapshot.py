@@ -4,11 +4,13 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
+from homelab_api import names
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError
+from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError, SystemClock
+from homelab_autoscaler.views.operator import OperatorStatus, read_operator_status
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Cache, Client, Clock
@@ -24,8 +26,6 @@ SNAPSHOT_KINDS: tuple[type[KubeObject], ...] = (
     Pod,
 )
 """The kinds that a `PoolSnapshot` contains."""
-LOOKUP_LABELS: Final = {"app.kubernetes.io/component": "init-lookup"}
-"""The labels of the temporary pool and slot with which `init` looks up an address."""
 _MAX_LOOKUP_AGE: Final = timedelta(minutes=10)
 _MIN_TIME = datetime.min.replace(tzinfo=UTC)
 
@@ -40,6 +40,7 @@ class PoolSnapshot:
         pods: Pods of all namespaces, because any of them may run on a machine.
         at: When the snapshot was taken, by the API server's clock if available. `datetime.min` if not recorded.
         unread: The kinds that were not read. For these, an empty tuple means unknown.
+        operator: Whether an operator keeps the statuses up to date, and acts on them.
     """
 
     groups: tuple[Group, ...] = ()
@@ -52,12 +53,13 @@ class PoolSnapshot:
     reclaims: tuple[NodeReclaim, ...] = ()
     at: datetime = _MIN_TIME
     unread: frozenset[type[KubeObject]] = frozenset()
+    operator: OperatorStatus = OperatorStatus.RUNNING
 
     def without_lookups(self) -> PoolSnapshot:
         """Leave out the temporary objects of `init`. Those that a killed command has left behind reappear later."""
 
         def is_shown(obj: KubeObject) -> bool:
-            is_lookup = LOOKUP_LABELS.items() <= obj.metadata.labels.items()
+            is_lookup = names.LOOKUP_LABELS.items() <= obj.metadata.labels.items()
             return not is_lookup or self.at - (obj.metadata.creation_timestamp or _MIN_TIME) > _MAX_LOOKUP_AGE
 
         return replace(self, groups=tuple(filter(is_shown, self.groups)), slots=tuple(filter(is_shown, self.slots)))
@@ -77,6 +79,7 @@ def read_pool_snapshot(client: Client, namespace: str | None, clock: Clock | Non
         ApiError: A request failed.
     """
     unread: set[type[KubeObject]] = {NodeReclaim}
+    clock = clock or SystemClock()
 
     def list_if_permitted[T: KubeObject](kind: type[T], scope: str | None) -> tuple[T, ...]:
         try:
@@ -93,8 +96,9 @@ def read_pool_snapshot(client: Client, namespace: str | None, clock: Clock | Non
         jobs=list_if_permitted(Job, namespace),
         pods=list_if_permitted(Pod, None),
         schedules=list_if_served(client, ScheduledMachine, namespace),
-        at=clock.now() if clock is not None else datetime.now(UTC),
+        at=clock.now(),
         unread=frozenset(unread),
+        operator=read_operator_status(client, clock),
     ).without_lookups()
 
 

@@ -40,3 +40,17 @@ class PowerOffDelay(KubeModel):
 
 
 PowerOffDelayList = Annotated[list[PowerOffDelay], ListType("atomic"), Bounds(max_items=32)]
+
+
+class PowerObstacle(KubeModel):
+    """One reason why the operator would not power a machine off, even if a user forced it."""
+
+    reason: _Text = ""
+    """The reason in CamelCase."""
+    message: _Text = ""
+    """The explanation, usually with a fix."""
+    blocks_power_on: bool = False
+    """Whether the operator would not power the machine on either."""
+
+
+PowerObstacleList = Annotated[list[PowerObstacle], ListType("atomic"), Bounds(max_items=32)]

@@ -39,7 +39,9 @@ from homelab_autoscaler.views.base import to_json
 from homelab_autoscaler.views.explain.capi import explain_capi_machine
 from homelab_autoscaler.views.explain.pod import PodExplanation, explain_pod, explain_pod_partly
 from homelab_autoscaler.views.explain.slot import explain_slot
+from homelab_autoscaler.views.explain.unattended import with_operator_status
 from homelab_autoscaler.views.models import Deadline
+from homelab_autoscaler.views.operator import OperatorStatus, read_operator_status
 from homelab_autoscaler.views.text import CommandBuilder
 
 if TYPE_CHECKING:
@@ -95,10 +97,8 @@ def explain(
         homelab-autoscaler explain mini-1 -o json
     """
     with open_cluster(kubeconfig, context, namespace) as cluster:
-        explanations = [
-            _explain_pod(cluster, name) if is_pod_reference(name) else _explain_machine(cluster, name)
-            for name in dict.fromkeys(machines)
-        ]
+        operator = read_operator_status(cluster.client, cluster.clock)
+        explanations = [_explain(cluster, name, operator) for name in dict.fromkeys(machines)]
         now = cluster.clock.now()
     if output is None:
         typer.echo("\n\n---\n\n".join(format_explanation(entry, now, verbose=verbose) for entry in explanations))
@@ -107,9 +107,18 @@ def explain(
     print_data(items[0] if len(machines) == 1 else {"items": items}, output)
 
 
-def _explain_machine(cluster: Cluster, name: str) -> Explanation:
+def _explain(cluster: Cluster, name: str, operator: OperatorStatus) -> Explanation | PodExplanation:
+    if not is_pod_reference(name):
+        commands = CommandBuilder(program_name(), cluster.flags, cluster.namespace)
+        return with_operator_status(_explain_machine(cluster, name, commands), operator, commands)
+    explanation = _explain_pod(cluster, name)
+    if explanation.machine and (obstacle := operator.obstacle(explanation.machine)):
+        return replace(explanation, summary=f"The pod needs {explanation.machine}, but {obstacle}.")
+    return explanation
+
+
+def _explain_machine(cluster: Cluster, name: str, commands: CommandBuilder) -> Explanation:
     client, clock, settings = cluster.client, cluster.clock, read_settings(flag_values={})
-    commands = CommandBuilder(program_name(), cluster.flags, cluster.namespace)
     target = cluster.find_machine(name)
     if isinstance(target, ScheduledMachine):
         return explain_capi_machine(target, commands)

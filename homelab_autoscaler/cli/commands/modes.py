@@ -45,7 +45,7 @@ from homelab_autoscaler.slot.boot.force import force_end
 from homelab_autoscaler.slot.power_test import is_under_test, needs_retest
 from homelab_autoscaler.slot.requests import StoredRequests, find_keep_off
 from homelab_autoscaler.views.machine import find_machine
-from homelab_autoscaler.views.power_off import is_silent, why_stays_on
+from homelab_autoscaler.views.outlook import Outlook
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -322,7 +322,6 @@ def _named_actor(cluster: Cluster) -> Actor:
 
 def _settled_goal(slot: Node, changed_at: datetime) -> Goal:
     """Return the goal that the operator has seen *auto*, and the machine is off or stays on for another reason."""
-    reason = "it is reclaimed" if slot.status.phase is SlotPhase.RECLAIMED else why_stays_on(slot, by_user=False)
 
     def is_reached(machine: MachineObjects) -> bool:
         claim, record = machine.claim, StoredRequests.read(machine.slot).without_ended(machine.at)
@@ -334,16 +333,25 @@ def _settled_goal(slot: Node, changed_at: datetime) -> Goal:
             }
             is_current = all(exists.get(source, True) for source in current_sources(claim))
             return is_current and any(not entry.overruled_by for entry in machine.slot.status.requests)
-        return claim is None if reason else _is_off(changed_at, machine)
+        return claim is None if _why_stays_on(machine) else _is_off(changed_at, machine)
 
     def describe(snapshot: PoolSnapshot) -> str:
         machine = find_machine(snapshot, slot.namespace, slot.name)
         if machine and machine.claim:
             return f"still requested by {describe_requester(machine.claim)}"
-        is_off = machine is not None and machine.slot.status.display_status is DisplayStatus.OFF
-        return f"not requested. It is not powered off, because {reason}" if reason and not is_off else "off"
+        if machine is None or machine.slot.status.display_status is DisplayStatus.OFF:
+            return "off"
+        reason = _why_stays_on(machine)
+        return f"not requested. It is not powered off, because {reason}" if reason else "off"
 
     return replace(machine_goal(slot, "off", is_reached), describe=describe)
+
+
+def _why_stays_on(machine: MachineObjects) -> str:
+    if machine.slot.status.phase is SlotPhase.RECLAIMED:
+        return "it is reclaimed"
+    obstacle = Outlook.of(machine, machine.source.operator).find_obstacle()
+    return obstacle.message if obstacle else ""
 
 
 def _is_off(changed_at: datetime, machine: MachineObjects) -> bool:
@@ -360,7 +368,7 @@ def _is_off(changed_at: datetime, machine: MachineObjects) -> bool:
         raise CommandError(f"it is reclaimed, so it stays on{f'. {POWER_BUTTON_HINT}' if is_forced else ''}")
     if has_reacted and (stopped_force := describe_stopped_force(machine.slot, machine.at)):
         raise CommandError(stopped_force)
-    if machine.observation.is_running and (reason := why_stays_on(machine.slot)):
+    if machine.observation.is_running and (reason := _why_stays_on(machine)):
         raise CommandError(f"it stays on, because {reason}")
     for condition in (*status.conditions, *(machine.claim.status.conditions if machine.claim else ())):
         is_lasting = condition.type in _LASTING_CONDITIONS or condition.reason == LEFT_ON
@@ -375,7 +383,7 @@ def _is_forced_while_silent(machine: MachineObjects) -> bool:
     """Return whether `off --force` has yet to power off a machine that does not respond."""
     slot = machine.slot
     is_forced = force_end(find_keep_off(slot, machine.at), Boot.read(slot), machine.at) is not None
-    return is_forced and is_silent(slot) and slot.spec.has_shutdown
+    return is_forced and Boot.read(slot).is_silent and slot.spec.has_shutdown
 
 
 on_app, off_app, auto_app, wake_app = map(single_command_app, (on, off, auto, wake))

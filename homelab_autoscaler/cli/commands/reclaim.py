@@ -34,8 +34,11 @@ from homelab_autoscaler.cli.wait import (
     print_outcome,
     wait_seconds,
 )
+from homelab_autoscaler.views.operator import OperatorStatus, read_operator_status
+from homelab_autoscaler.views.outlook import Outlook
 
 if TYPE_CHECKING:
+    from homelab_autoscaler.actions.base import Actor
     from homelab_autoscaler.cli.cluster import Cluster
     from homelab_autoscaler.views.machine import MachineObjects
 
@@ -81,8 +84,7 @@ def reclaim(
         targets = _find_machines(cluster, machines, waits=seconds is not None)
         actor = actor_for(cluster)
         for target in targets:
-            if not (isinstance(target, Node) and target.spec.probe):
-                typer.echo(_describe_pods(target.name, pods_to_delete(actor, target)), err=True)
+            _preview(actor, target)
         if not yes:
             _confirm([target.name for target in targets])
 
@@ -105,11 +107,19 @@ def _find_machines(cluster: Cluster, machines: list[str], *, waits: bool) -> lis
     return targets
 
 
-def _describe_pods(machine_name: str, pods: AffectedPods) -> str:
-    """Return the text that tells the user which pods a reclaim deletes."""
+def _preview(actor: Actor, target: Node | ScheduledMachine) -> None:
+    """Print which pods a reclaim deletes, and when."""
+    if isinstance(target, Node) and not Outlook.read(actor.client, actor.clock, target).after_reclaim().removes_pods:
+        return
+    is_running = read_operator_status(actor.client, actor.clock) is OperatorStatus.RUNNING
+    when = "immediately" if is_running else "as soon as the operator runs"
+    typer.echo(_describe_pods(target.name, pods_to_delete(actor, target), when), err=True)
+
+
+def _describe_pods(machine_name: str, pods: AffectedPods, when: str) -> str:
     if pods.names is None:
         return (
-            f"Reclaiming {machine_name} deletes its pods immediately, ignoring PodDisruptionBudgets. You do not have "
+            f"Reclaiming {machine_name} deletes its pods {when}, ignoring PodDisruptionBudgets. You do not have "
             "permission to list them."
         )
     lines = [f"  {name}" for name in pods.names]
@@ -117,9 +127,7 @@ def _describe_pods(machine_name: str, pods: AffectedPods) -> str:
         lines.append(f"  and any other pods, because {pods.incomplete}")
     if not lines:
         return f"{machine_name} has no pods to delete."
-    return "\n".join(
-        [f"Reclaiming {machine_name} deletes these pods immediately, ignoring PodDisruptionBudgets:", *lines]
-    )
+    return "\n".join([f"Reclaiming {machine_name} deletes these pods {when}, ignoring PodDisruptionBudgets:", *lines])
 
 
 def _confirm(machine_names: list[str]) -> None:

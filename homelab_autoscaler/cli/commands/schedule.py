@@ -10,6 +10,7 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.actions import schedules
+from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.times import parse_time
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (
@@ -23,7 +24,6 @@ from homelab_autoscaler.cli.errors import CommandError, UsageError, warn
 from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data
 from homelab_autoscaler.cli.output.schedule_chart import ScheduleChart
 from homelab_autoscaler.cli.wait import actor_for, print_outcome
-from homelab_autoscaler.runtime import get_or_none
 from homelab_autoscaler.schedule.parser import (
     parse_override,
     validate_override,
@@ -38,6 +38,7 @@ from homelab_autoscaler.schedule.window import (
 )
 from homelab_autoscaler.slot.schedule_mode import allows_claims_outside_windows, effective_mode
 from homelab_autoscaler.util.typed_text import fold
+from homelab_autoscaler.views.outlook import Outlook
 from homelab_autoscaler.views.times import describe_next_change, format_local_time
 
 if TYPE_CHECKING:
@@ -95,7 +96,7 @@ def schedule(
     length = None if extend is None else schedules.parse_extension("--extend", extend)
     with open_cluster(kubeconfig, context, namespace) as cluster:
         machine = _find_scheduled_machine(cluster, name)
-        slot = _find_slot(cluster, machine)
+        slot = schedules.find_scheduled_slot(cluster.client, machine)
         actor, now = actor_for(cluster), cluster.clock.now()
         if at is not None and machine.spec.schedule.is_reference:
             raise CommandError(
@@ -107,6 +108,7 @@ def schedule(
             outcome = schedules.extend(actor, machine, length)
         elif skip or follow:
             outcome = (schedules.skip if skip else schedules.follow)(actor, machine)
+        warnings = outcome.warnings if outcome else [_why_window_has_no_effect(actor, slot)]
     if outcome and isinstance(outcome.written, ScheduledMachine):
         machine = outcome.written
     calendar = schedules.require_calendar(machine)
@@ -117,10 +119,10 @@ def schedule(
         if outcome:
             if not follow:
                 outcome.messages.append(f"To undo this, run: {cluster.command('schedule', fold(name), '--follow')}")
-            print_outcome(outcome)
+            print_outcome(Outcome(outcome.messages))
             typer.echo()
         _print_schedule(machine, slot, calendar, shown_time, now=None if at else now, days=days)
-    for warning in _schedule_warnings(machine):
+    for warning in (*warnings, *_schedule_warnings(machine)):
         warn(warning)
 
 
@@ -180,11 +182,6 @@ def _print_schedule(
         console.print("Outside the windows, the machine is on demand.")
 
 
-def _find_slot(cluster: Cluster, machine: ScheduledMachine) -> Node | None:
-    slot_ref = machine.spec.slot_ref
-    return get_or_none(cluster.client, Node, slot_ref.name, machine.namespace) if slot_ref else None
-
-
 def _find_scheduled_machine(cluster: Cluster, name: str) -> ScheduledMachine:
     """Return the ScheduledMachine with this name, or else the one that refers to the slot with this name."""
     name = fold(name).removeprefix("sm/")
@@ -201,6 +198,12 @@ def _find_scheduled_machine(cluster: Cluster, name: str) -> ScheduledMachine:
 
 def _name_with_slot(machine: ScheduledMachine) -> str:
     return f"{machine.name} (machine {machine.spec.slot_ref.name})" if machine.spec.slot_ref else machine.name
+
+
+def _why_window_has_no_effect(actor: Actor, slot: Node | None) -> str:
+    """Return why an open window would not power the machine on now, or ""."""
+    forecast = Outlook.read(actor.client, actor.clock, slot).after_window_opens() if slot else None
+    return forecast.text if forecast and forecast.is_blocked else ""
 
 
 def _schedule_warnings(machine: ScheduledMachine) -> list[str]:

@@ -40,7 +40,7 @@ from homelab_autoscaler.util.sorting import natural_key
 from homelab_autoscaler.util.typed_text import fold
 from homelab_autoscaler.views.base import to_json
 from homelab_autoscaler.views.demand import describe_unserved_pods, wake_on_demand_report
-from homelab_autoscaler.views.operator import why_operator_stopped
+from homelab_autoscaler.views.operator import OperatorStatus
 from homelab_autoscaler.views.snapshot import (
     PoolSnapshot,
     read_pool_snapshot,
@@ -120,15 +120,21 @@ def status(
             return overview(snapshot, shown_namespace, wide=output is OutputFormat.WIDE)
 
         if watch:
-            _watch(cluster, read, render)
+            _watch(read, render)
         snapshot = read()
         if data_format:
             print_data(_status_json(snapshot), data_format)
         else:
             print_table(render(snapshot))
-        for name in namespaces:
-            slots = [slot for slot in snapshot.slots if slot.namespace == name]
-            warn(unreconciled_slots_warning(cluster.client, slots, name))
+        _warn_about_operator(cluster, snapshot, namespaces)
+
+
+def _warn_about_operator(cluster: Cluster, snapshot: PoolSnapshot, namespaces: list[str]) -> None:
+    if snapshot.operator is not OperatorStatus.STOPPED:  # `open_cluster` has warned about that.
+        warn(snapshot.operator.warning)
+    for name in namespaces:
+        slots = [slot for slot in snapshot.slots if slot.namespace == name]
+        warn(unreconciled_slots_warning(cluster.client, slots, name))
 
 
 def _find_machine_or_pool(cluster: Cluster, name: str) -> Node | Group:
@@ -161,18 +167,17 @@ def _select(snapshot: PoolSnapshot, selected: list[Node | Group]) -> PoolSnapsho
     return replace(snapshot, slots=slots, groups=groups, schedules=schedules)
 
 
-def _watch(
-    cluster: Cluster, read: Callable[[], PoolSnapshot], render: Callable[[PoolSnapshot], RenderableType]
-) -> None:
+def _watch(read: Callable[[], PoolSnapshot], render: Callable[[PoolSnapshot], RenderableType]) -> None:
     """Update the output until Ctrl-C. Without a terminal, print it again after each change."""
     with Live(auto_refresh=False) as live:
         shown = None
         while True:
-            snapshot, warning = read(), why_operator_stopped(cluster.client, cluster.clock)
+            snapshot = read()
+            warning = snapshot.operator.warning
             output = Stack(*([Text(for_terminal(sentence(warning)), "bold red")] if warning else ()), render(snapshot))
             if live.console.is_terminal:
                 live.update(output, refresh=True)
-            elif (current := (_status_json(snapshot), warning)) != shown:
+            elif (current := _status_json(snapshot)) != shown:
                 print_table(output)
                 shown = current
             time.sleep(_WATCH_INTERVAL)
@@ -190,7 +195,7 @@ def overview(snapshot: PoolSnapshot, namespace: str | None, *, wide: bool = Fals
     lines = [
         line
         for group in sorted(snapshot.groups, key=lambda group: natural_key(group.namespace, group.name))
-        for line in _pool_lines(group, group.name if namespace else f"{group.namespace}/{group.name}", snapshot.at)
+        for line in _pool_lines(group, group.name if namespace else f"{group.namespace}/{group.name}", snapshot)
     ]
     if unserved := describe_unserved_pods(map(wake_on_demand_report, snapshot.groups)):
         lines.append(Text(for_terminal(unserved), "yellow"))
@@ -199,8 +204,9 @@ def overview(snapshot: PoolSnapshot, namespace: str | None, *, wide: bool = Fals
     return Stack(pools, Text(), capi) if capi_machines else pools
 
 
-def _pool_lines(group: Group, name: str, now: datetime) -> Iterator[Text]:
+def _pool_lines(group: Group, name: str, snapshot: PoolSnapshot) -> Iterator[Text]:
     """Yield a pool's summary line, and indented lines for wake on demand, its UPS and invalid maintenance."""
+    now = snapshot.at
     yield Text.assemble(
         "Pool ", (name, "bold"), f": {_describe_counts(group)}", (_freeze_note(group, now), "bold cyan")
     )
@@ -210,7 +216,7 @@ def _pool_lines(group: Group, name: str, now: datetime) -> Iterator[Text]:
         yield from _problem_lines(group, GroupCondition.WAKE_ON_DEMAND_READY, indent=4)
     if ups := ups_report(group):
         yield Text(f"  UPS: {ups.summary}", "bold red" if ups.power_cut else "")
-        if ups.next_change:
+        if ups.next_change and not snapshot.operator.are_statuses_outdated:
             yield Text(f"    {format_deadline(ups.next_change, now)}")
         yield from (Text(for_terminal(f"    {line.title}: {line.text}"), "red") for line in ups.warnings)
     yield from _problem_lines(group, GroupCondition.INVALID_MAINTENANCE, indent=2)
@@ -276,7 +282,7 @@ def _status_json(snapshot: PoolSnapshot) -> JsonObject:
         }
         for slot, summary in machine_rows(snapshot)
     ]
-    return {"pools": pools, "machines": machines}
+    return {"pools": pools, "machines": machines, "operatorWarning": snapshot.operator.warning or None}
 
 
 app = single_command_app(status)

@@ -23,6 +23,7 @@ from homelab_autoscaler.lifecycle.rules import silence
 from homelab_autoscaler.lifecycle.rules.conditions import for_claim, last_job_failure
 from homelab_autoscaler.lifecycle.rules.responder import wrong_host_key_condition
 from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
+from homelab_autoscaler.lifecycle.status.obstacles import find_power_obstacles
 from homelab_autoscaler.lifecycle.status.silence import describe_all_clear, silence_condition
 from homelab_autoscaler.lifecycle.step import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.maintenance.conditions import blocked_condition, boot_failed_condition
@@ -158,7 +159,8 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
     obsolete = [condition_type for condition_type in managed if condition_type not in reported]
     _publish_all_clear(deps, snapshot, obsolete)
     requests = [request.to_status() for request in deps.request_input(snapshot).requests[:MAX_REQUESTS]]
-    if not deps.slot_status.write_reconciled(snapshot, changes, obsolete, requests, _delays(deps, snapshot, result)):
+    delays, obstacles = _delays(deps, snapshot, result), find_power_obstacles(snapshot, deps.settings, deps.operator)
+    if not deps.slot_status.write_reconciled(snapshot, changes, obsolete, requests, delays, obstacles=obstacles):
         return StepResult(requeue_at=deps.after_requeue_delay(snapshot.now))
     # Reconcile again when the oldest history entry has to be dropped from the status.
     expiry = next_history_expiry(slot.status, deps.settings)

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import Condition, JsonObject
     from homelab_api.v2alpha1 import Node, RequestStatus, SlotStatus
-    from homelab_api.v2alpha1.request import PowerOffDelay
+    from homelab_api.v2alpha1.request import PowerObstacle, PowerOffDelay
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.lifecycle.status.metering import Metering
     from homelab_autoscaler.runtime import Client, Clock, EventRecorder
@@ -56,6 +56,8 @@ class SlotStatusWriter:
         drop: Sequence[str] = (),
         requests: Sequence[RequestStatus] = (),
         delays: Sequence[PowerOffDelay] = (),
+        *,
+        obstacles: Sequence[PowerObstacle] = (),
     ) -> bool:
         """Write the status at the end of a reconcile.
 
@@ -65,6 +67,7 @@ class SlotStatusWriter:
             drop: Condition types to remove.
             requests: The machine's requests.
             delays: What delays its power-off.
+            obstacles: What would forbid a power command.
 
         Returns:
             False on a conflict. The caller should then retry with a new snapshot.
@@ -81,6 +84,8 @@ class SlotStatusWriter:
             reported = {"requests": list(requests), "power_off_delays": list(delays)}
             status = snapshot.slot.status.model_copy(update=reported)
             updated = replace(snapshot, slot=snapshot.slot.model_copy(update={"status": status}))
+        if list(obstacles) != snapshot.slot.status.obstacles:
+            fields["obstacles"] = [entry.to_json() for entry in obstacles]
         state, conditions = self._describe(updated, changes, drop)
         fields |= state if agrees_with_observation else {}
         # Only the slot controller validates the spec, so the other writers must not report it as observed.

@@ -258,6 +258,11 @@ class Boot(RecordWithDefaults):
         return self.command.succeeded and self.startup is None and self.silence is None
 
     @property
+    def is_silent(self) -> bool:
+        """Whether the machine does not respond, and may be on."""
+        return self.state in {State.STARTING, State.SILENT}
+
+    @property
     def is_reported_on(self) -> bool:
         """Whether the machine does not respond as usual, but its device or its activity check shows that it is on."""
         return self.state is State.NO_KUBELET or (self.state is State.SILENT and self.device is DevicePower.ON)

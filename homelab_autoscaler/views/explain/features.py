@@ -8,7 +8,7 @@ from homelab_autoscaler.demand.usage import STAYS_ON_FOR_POD
 from homelab_autoscaler.lifecycle.rules import activity
 from homelab_autoscaler.views.demand import backoff_ends, idle_report
 from homelab_autoscaler.views.models import Action, Deadline
-from homelab_autoscaler.views.power_off import describe_power_off
+from homelab_autoscaler.views.outlook import Outlook
 from homelab_autoscaler.views.text import sentence
 from homelab_autoscaler.views.ups import ups_report
 
@@ -68,7 +68,7 @@ def pool_deadlines(snapshot: SlotSnapshot, maintenance: MaintenanceReport | None
     if (ups := ups_report(snapshot.group)) and ups.next_change and not snapshot.is_reclaimed:
         yield ups.next_change
     if (idle := idle_report(snapshot.owning_claim, snapshot.group)) and idle.release_at:
-        outcome = describe_power_off(snapshot.slot, by_user=False)
+        outcome = Outlook(snapshot).describe_later_power_off()
         yield Deadline(idle.release_at, f"Its idle timeout ends. It is then {outcome}.")
     for namespace, until in backoff_ends(snapshot.slot, snapshot.now).items():
         yield Deadline(until, f"The backoff ends for pods of namespace {namespace} that woke it and did not run.")

@@ -18,6 +18,7 @@ from homelab_api.v2alpha1 import (
     UpsState,
 )
 from homelab_autoscaler.claim.ranking import exhaustion_ends_at
+from homelab_autoscaler.history.causes import describe_waker
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.drain.policy import (
     claim_drain_timeout,
@@ -28,7 +29,6 @@ from homelab_autoscaler.lifecycle.drain.policy import (
 )
 from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon
 from homelab_autoscaler.lifecycle.rules import activity
-from homelab_autoscaler.lifecycle.rules.left_on import why_left_on
 from homelab_autoscaler.lifecycle.rules.pause import cordon_pause_end
 from homelab_autoscaler.lifecycle.startup.monitor import fails_at
 from homelab_autoscaler.lifecycle.status.display_status import describe_progress
@@ -40,7 +40,7 @@ from homelab_autoscaler.slot.power_cut import find_power_cut, why_claim_rejected
 from homelab_autoscaler.slot.power_test import needs_retest
 from homelab_autoscaler.slot.requests import Mode, current_mode
 from homelab_autoscaler.ups.state import resume_annotation
-from homelab_autoscaler.views.connections import connection_report, describe_ports, describe_waker
+from homelab_autoscaler.views.connections import connection_report, describe_ports
 from homelab_autoscaler.views.explain.details import detail_lines
 from homelab_autoscaler.views.explain.features import (
     actions_against_use,
@@ -51,7 +51,7 @@ from homelab_autoscaler.views.explain.features import (
 from homelab_autoscaler.views.explain.hosts import active_dependents, describe_awaited_hosts
 from homelab_autoscaler.views.maintenance import maintenance_report
 from homelab_autoscaler.views.models import Action, Deadline, Explanation
-from homelab_autoscaler.views.power_off import describe_power_off, power_off_caveat, why_stays_on
+from homelab_autoscaler.views.outlook import Outlook
 from homelab_autoscaler.views.requests import delay_lines, request_reports
 from homelab_autoscaler.views.slot_summary import describe_machine
 from homelab_autoscaler.views.text import CommandBuilder, condition_lines, sentence
@@ -102,6 +102,8 @@ def explain_slot(
         snapshot, status, closed_schedule, is_watched=bool(connections and not connections.blocked_by)
     )
     deadlines = [*_deadlines(snapshot, status, settings), *pool_deadlines(snapshot, maintenance)]
+    if freeze := snapshot.freeze:  # A freeze postpones what would be due before its end.
+        deadlines = [entry for entry in deadlines if freeze.until and entry.at >= freeze.until]
     if mode_until := current_mode(slot, snapshot.now)[1]:
         deadlines.append(Deadline(mode_until, "Its mode returns to auto."))
     return Explanation(
@@ -170,7 +172,9 @@ def _describe_next_start(
     if reported_host_problem(snapshot.slot):
         return "It stays off while its host is unavailable."
     if is_requested or snapshot.live_claim:
-        return f"The operator powers it on{' when its host is ready' if snapshot.awaited_host else ''}."
+        forecast = Outlook(snapshot).after_wake()
+        start = f"The operator powers it on{' when its host is ready' if snapshot.awaited_host else ''}."
+        return sentence(forecast.text, snapshot.slot.name) if forecast.is_blocked else start
     if closed_schedule:
         return sentence(closed_schedule.explanation)
     example = f", for example by {describe_ports(snapshot.slot)}" if is_watched else ""
@@ -178,16 +182,17 @@ def _describe_next_start(
 
 
 def _describe_next_stop(snapshot: SlotSnapshot) -> str:
-    outcome = describe_power_off(snapshot.slot, force=snapshot.is_forced_off, by_user=snapshot.keep_off is not None)
+    outlook = Outlook(snapshot)
     if has_grace_cordon(snapshot.node):
         return "Its schedule has closed. It is drained when its pods have finished or the grace period ends."
     if snapshot.live_claim:
-        return f"When its last request ends, it is {outcome}."
-    if why_left_on(snapshot):  # The summary has the reason.
-        return f"{'The operator never' if why_stays_on(snapshot.slot) else 'Only a user or a power cut'} powers it off."
+        return f"When its last request ends, it is {outlook.describe_later_power_off()}."
     if snapshot.power_cut is not None and snapshot.power_cut.state is UpsState.RECOVERING:
         return "It stays on until the pool resumes, and is then powered off unless it is requested."
-    return f"It is {outcome}."
+    if outlook.find_obstacle():  # The summary has the reason.
+        is_final = outlook.find_obstacle(if_set_to_off=True)
+        return f"{'The operator does not power' if is_final else 'Only a user or a power cut powers'} it off."
+    return f"It is {outlook.describe_later_power_off()}."
 
 
 def _is_misconfigured(snapshot: SlotSnapshot) -> bool:
@@ -264,12 +269,14 @@ def _mode_actions(
     if mode is not Mode.AUTO or stored.adopted or stored.untested:
         sources = "connections, pods" if slot.spec.wake_on_connection else "pods"
         yield commands.suggest(f"Let {sources} and schedules decide", "auto", slot.name)
-    if is_up and not (mode is Mode.OFF or why_stays_on(slot)):
+    if is_up and mode is not Mode.OFF and not Outlook(snapshot).find_obstacle(if_set_to_off=True):
         forces = effective_drain_spec(snapshot).on_timeout is OnDrainTimeout.FORCE
         risk = ", which can lose data" if forces else ", which interrupts its pods"
         risk = ", as soon as no pod mounts its share" if slot.spec.probe else risk
+        caveat = " when it is not in use" if slot.spec.activity_check else ""
+        caveat = caveat if snapshot.responds else " only if it responds"
         end = () if snapshot.live_claim else ("--for", "10m")  # Without a request, it then stays off anyway.
-        yield commands.suggest(f"Power it off{power_off_caveat(slot)}{risk}", "off", slot.name, *end)
+        yield commands.suggest(f"Power it off{caveat}{risk}", "off", slot.name, *end)
 
 
 def _status_actions(snapshot: SlotSnapshot, status: DisplayStatus, commands: CommandBuilder) -> Iterator[Action]:

@@ -377,7 +377,7 @@ def test_explain_follows_the_chain_between_pod_guest_and_host(cluster):
     assert_prints(cluster, "explain m", r"^m is On: .*\(vm\).* vm is On: requested by pod lab/build")
     assert web_detail(cluster).explanation.summary == run_cli(cluster, "explain m").splitlines()[0]
     assert_prints(cluster, "auto m --wait", r"still requested by.*depends on it \(vm\)")
-    assert_prints(cluster, "off m --force --timeout 10s", "when no guest runs on it.*vm depends on this machine")
+    assert_prints(cluster, "off m --force --timeout 10s", "not powered off yet: machine vm depends on this machine")
     assert_prints(cluster, "explain m", "vm depends on this machine.*requested by pod lab/build")
 
 
@@ -391,7 +391,7 @@ def test_cycle_missing_host_and_host_without_check_are_reported(cluster):
     assert_prints(cluster, "explain m", "m -> a -> m")
     assert_prints(cluster, "explain b", "typo.*stays off while its host is unavailable")
     assert "m -> a -> m" in web_detail(cluster).explanation.summary
-    assert re.search("FAIL Dependencies .*m -> a -> m.*never powers .* host without", str(doctor(cluster)))
+    assert re.search("FAIL Dependencies .*m -> a -> m.*because it is the host of other", str(doctor(cluster)))
     assert re.search("FAIL Dependencies .*no slot: typo", str(doctor(cluster, "b")))
     assert not [offer for offer in web_offers(cluster) if "Power off" in offer.label]
 

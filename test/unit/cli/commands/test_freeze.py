@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 from rich.console import Console
 
-from homelab_api.v2alpha1 import Group
+from homelab_api.v2alpha1 import Group, SlotStatus
 from homelab_autoscaler.cli.commands.status import overview
 from homelab_autoscaler.lifecycle.rules.conditions import waiting
 from homelab_autoscaler.lifecycle.status.display_status import describe_status
@@ -44,7 +44,8 @@ def test_status_and_explain_show_freeze_end_and_reason(make, settings, make_pool
     explanation = explain_slot(snapshot, settings, CommandBuilder())
     assert explanation.deadlines[0].at == make.at(60)
     assert explanation.actions[0].command == "homelab-autoscaler unfreeze pool"
-    after_freeze = explain_slot(replace(snapshot, now=make.at(60)), settings, CommandBuilder())
+    reconciled = snapshot.slot.model_copy(update={"status": SlotStatus(observed_generation=1)})
+    after_freeze = explain_slot(replace(snapshot, slot=reconciled, now=make.at(60)), settings, CommandBuilder())
     assert after_freeze.next == "The operator powers it on."
 
 
