@@ -24,7 +24,8 @@ from homelab_autoscaler.util.typed_text import fold
 
 _YEARS: Final = range(1970, 2200)
 _ISO_TIMESTAMP: Final = re.compile(r"[0-9]{4}-?[0-9]{2}-?[0-9]{2}(?:t| (?=[0-9]{2}:[0-9]{2}:))[-+:.,0-9z]+")
-_OFFSET: Final = r"(?:utc|gmt)?(?P<sign>[+-])(?P<hours>[01]?[0-9]):?(?P<minutes>[0-5][0-9])?"
+# A hyphen directly after the time of day is not a sign, because `9:00-10:00` can be a range.
+_OFFSET: Final = r"(?:utc|gmt)?(?P<sign>[+]|(?<=[ ct])-)(?P<hours>0?[0-9]|1[0-4])(?::?(?P<minutes>[0-5][0-9]))?"
 _CLOCK: Final = re.compile(
     rf"(?:^| |(?<=[0-9])t)(?P<clock>{TIME_OF_DAY.pattern})(?: ?(?P<offset>{_OFFSET}|utc|gmt|z))?(?: |$)"
 )
@@ -96,7 +97,7 @@ class TypedTime:
             case _:
                 weekday = parse_weekday(words[0])
                 calendar_date = parse_date(" ".join(words if weekday is None else words[1:]))
-                if calendar_date is None:
+                if calendar_date is None or (clock and calendar_date.day is None):
                     return None
         return cls(clock, calendar_date, days_from_today, weekday, direction, offset, abbreviation)
 
@@ -107,12 +108,13 @@ class TypedTime:
             ValueError: The parts contradict each other, or daylight saving time skips or repeats the time.
         """
         zone = self.offset or zone
-        for day in self._possible_days(now.astimezone(zone).date(), -1 if backward else 1):
-            local = datetime.combine(day, time()) + self.clock
-            readings = [local.replace(tzinfo=zone, fold=fold).astimezone(UTC) for fold in (0, 1)]
-            if min(readings) <= now if backward else max(readings) > now:
-                break
-        return self._select_reading(local, readings, zone)
+        days = self._possible_days(now.astimezone(zone).date(), -1 if backward else 1)
+        candidates = [datetime.combine(day, time()) + self.clock for day in days]
+
+        def is_on_requested_side(local: datetime) -> bool:
+            return any(at <= now if backward else at > now for at in _readings(local, zone))
+
+        return self._select_reading(next(filter(is_on_requested_side, candidates), candidates[0]), zone)
 
     def _possible_days(self, today: date, step: int) -> list[date]:
         """Return the days that the parts can name, nearest first. `step` is 1 to look ahead, and -1 to look back."""
@@ -120,8 +122,7 @@ class TypedTime:
             return [self._full_date(self.calendar_date, today, step)]
         if self.days_from_today is not None:
             return [today + timedelta(days=self.days_from_today)]
-        # `next monday` and `last monday` are never today. Looking back, `24:00` of yesterday is the nearest.
-        distances = range(1, 8) if self.direction else range(15)
+        distances = range(1 if self.direction else 0, 8)  # `next monday` and `last monday` are never today.
         days = (today + timedelta(days=distance * (self.direction or step)) for distance in distances)
         return [day for day in days if self.weekday in {None, day.weekday()}]
 
@@ -141,9 +142,9 @@ class TypedTime:
             raise ValueError(f"has the wrong weekday: {day} is a {WEEKDAYS[day.weekday()].title()}. Give only one")
         return day
 
-    def _select_reading(self, local: datetime, readings: list[datetime], zone: tzinfo | None) -> datetime:
+    def _select_reading(self, local: datetime, zone: tzinfo | None) -> datetime:
         """Return the one timestamp at which the user's clock shows `local`."""
-        shown = [reading.astimezone(zone) for reading in sorted(set(readings))]
+        shown = [reading.astimezone(zone) for reading in _readings(local, zone)]
         matching = [at for at in shown if at.replace(tzinfo=None) == local]
         if not self.clock and not self.abbreviation:
             # In a few zones the clocks change at midnight. The day still has one start.
@@ -160,6 +161,11 @@ class TypedTime:
             first, second = (f'"{at:%Y-%m-%d %H:%M %:z}"' for at in matching)
             raise ValueError(f"occurs twice, because the clocks go back. Use {first} or {second}, or another time")
         return matching[0].astimezone(UTC)
+
+
+def _readings(local: datetime, zone: tzinfo | None) -> list[datetime]:
+    """Return a local time in UTC. There are two results, in order, if daylight saving time skips or repeats it."""
+    return sorted({local.replace(tzinfo=zone, fold=occurrence).astimezone(UTC) for occurrence in (0, 1)})
 
 
 def _is_zone_abbreviation(word: str) -> bool:

@@ -16,7 +16,7 @@ TIME_OF_DAY: Final = re.compile(
     r"|(?P<hour12>0?[1-9]|1[0-2])(?:[:.](?P<minute12>[0-5][0-9])(?::(?P<second12>[0-5][0-9]))?)? ?(?P<half>[ap])\.?m\.?"
     r"|(?P<hour>[01]?[0-9]|2[0-3]|24(?=:00(?!:0[1-9]|:[1-5]))):(?P<minute>[0-5][0-9])(?::(?P<second>[0-5][0-9]))?"
 )
-_DATE_PART: Final = re.compile(r"[0-9]+(?:st|nd|rd|th)?|[^\W\d]+")
+_DATE_PART: Final = re.compile(r"[0-9]+(?:st|nd|rd|th)?|[a-z]+")
 _YEAR: Final = re.compile(r"(?<![0-9])[12][0-9]{3}(?![0-9])")
 # dateutil takes missing parts from a default. A part was typed if it is the same with both of these leap years.
 _DEFAULTS: Final = (datetime(2000, 1, 1), datetime(2004, 3, 2))  # noqa: DTZ001 - only the dates are used
@@ -60,7 +60,7 @@ def parse_date(text: str) -> TypedDate | None:
     Raises:
         AmbiguousDateError: The text is like `01/02/2027`.
     """
-    if len(text) > MAX_SCALAR_LENGTH:
+    if len(text) > MAX_SCALAR_LENGTH or not re.fullmatch(r"[-a-z0-9.,/ ]+", text):
         return None
     # The import takes 30 ms, which most commands and the operator never need.
     from dateutil import parser  # noqa: PLC0415
@@ -68,7 +68,7 @@ def parse_date(text: str) -> TypedDate | None:
     parts = [part for part in _DATE_PART.findall(text) if part != "of"]
     month_names = [part for part in parts if part.isalpha()]
     has_year = _YEAR.search(text) is not None
-    if not (has_year or month_names) or not all(map(parser.parserinfo().month, month_names)) or ":" in text:
+    if not (has_year or month_names) or not all(map(parser.parserinfo().month, month_names)):
         return None
     spaced = " ".join(parts)
     try:

@@ -30,7 +30,7 @@ def until(text, now=SUNDAY_2PM, zone=None):
     [
         ("2027-01-10 19:00", ["19:00", "7 PM", "7\N{NARROW NO-BREAK SPACE}p.m.", "today at 7pm", "sun 19:00"]),
         ("2027-01-10 19:00", ["18:00 UTC", "18:00Z", "20:00+02:00", "19:00 UTC+1", "19:00 CET", " 19:00:00\n"]),
-        ("2027-01-10 19:30", ["7.30pm", "tonight 7:30 pm"]),
+        ("2027-01-10 19:30", ["13:30 -05:00", "13:30 GMT-5", "7.30pm", "tonight 7:30 pm"]),
         ("2027-01-11 00:00", ["Monday", "tomorrow", "midnight", "24:00", "12am", "next mon", "today midnight"]),
         ("2027-01-11 07:00", ["7am", "7:00", "tomorrow 07:00", "7AM tomorrow", "mon 7:00", "on Monday, at 7 am"]),
         ("2027-01-11 12:00", ["noon", "12pm"]),
@@ -59,6 +59,7 @@ def test_printed_time_can_be_pasted_back():
         ("is a duration, not a time. Use `--for`", ["19h", "2 days", "in 2 hours"]),
         ("not a valid time", ["", "soon", "7", "7.30", "25:00", "24:30", "13pm", "tomorow 7am", "7am 8pm", "7am foo"]),
         ("not a valid time", ["22 jan 7", "27-01-22", "2027-13-01", "2027-02-30", "mon tue", "9" * 5000, "next"]),
+        ("not a valid time", ["9:00-10:00", "9am-5pm", "9:00 - 17:00", "7pm may", "feb \N{ARABIC-INDIC DIGIT THREE}"]),
         ("Use 2027-03-02 for 2 March or 2027-02-03 for 3 February", ["03/02/2027", "3.2.2027"]),
         ("2027-01-22 is a Friday", ["monday 2027-01-22"]),
         ("Use 00:00 or 24:00", ["friday midnight"]),
