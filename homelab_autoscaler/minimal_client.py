@@ -92,12 +92,12 @@ def _load_in_cluster(host: str, port: int, service_account_dir: Path) -> ServerC
 
 
 def _load_kubeconfig(path: Path, context_name: str | None) -> ServerConfig:
-    import yaml  # noqa: PLC0415 - not needed in a pod, and it costs memory
+    from homelab_autoscaler.util import yaml_text  # noqa: PLC0415 - not needed in a pod, and it costs memory
 
     try:
-        content: dict[str, Any] = yaml.safe_load(path.read_text(encoding="utf-8")) or {}
-    except yaml.YAMLError as error:
-        raise ServerConfigError(f"kubeconfig {path} is not valid YAML: {error}") from error
+        content = yaml_text.load_kubeconfig(yaml_text.read_file(path))
+    except yaml_text.YamlError as error:
+        raise ServerConfigError(f"kubeconfig {path} cannot be used: {error}") from error
     context = _find_entry(content, "context", context_name or content.get("current-context"), path)
     cluster = _find_entry(content, "cluster", context.get("cluster"), path)
     user = _find_entry(content, "user", context.get("user"), path) if context.get("user") else {}

@@ -4,8 +4,6 @@ import re
 from collections import defaultdict
 from typing import TYPE_CHECKING, Final
 
-import yaml
-
 from homelab_api import names
 from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.demand.cluster import key_of
@@ -14,6 +12,7 @@ from homelab_autoscaler.demand.rollout.detect import excluding_taints
 from homelab_autoscaler.doctor.finding import DoctorCheck
 from homelab_autoscaler.doctor.neighbours import CronJob, UntypedDeployment, texts_at, values_at
 from homelab_autoscaler.slot.selectors import Requirement, matches
+from homelab_autoscaler.util import yaml_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -87,15 +86,14 @@ def check_descheduler(state: DoctorState) -> Iterator[Finding]:
 def _parse_yaml(text: str) -> object:
     """Return the document with all scalars as strings, or None if it is invalid."""
     try:
-        # Any tenant can write this text. With `safe_load`, merge keys can take exponential time.
-        return yaml.load(text, yaml.BaseLoader)  # noqa: S506 - this loader creates only strings, lists and dicts
-    except yaml.YAMLError, RecursionError, ValueError, OverflowError:
+        return yaml_text.load(text.encode())
+    except yaml_text.YamlError:
         return None
 
 
 def _node_selector(policy: object) -> Iterator[Requirement]:
     """Parse the policy's label selector, such as `!a,b=c,d notin (e,f)`."""
-    selector = ",".join(text for text in texts_at(policy, "nodeSelector") if text != "null")
+    selector = ",".join(texts_at(policy, "nodeSelector"))
     for negation, key, operator, values in _REQUIREMENT.findall(selector):
         if operator:
             listed = tuple(value.strip("() ") for value in values.split(","))

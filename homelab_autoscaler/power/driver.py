@@ -282,16 +282,18 @@ class DriverContext:
         Raises:
             SettingError: The value is missing, blank, not UTF-8 or malformed. The message never contains the value.
         """
+        try:  # Some editors start a file with a byte order mark.
+            text = self.parse_secret_bytes(name, key, bytes, expected).decode("utf-8-sig").rstrip("\r\n")
+        except UnicodeDecodeError:
+            raise SettingError(f'{key} of Secret "{name}" is not UTF-8 text. Correct the value') from None
+        return _parse_value(f'{key} of Secret "{name}"', text, parse, expected)
+
+    def parse_secret_bytes[T](self, name: str, key: str, parse: Callable[[bytes], T], expected: str) -> T:
+        """Return the same as `parse_secret`, for a parser that decodes the value itself."""
         data = self._read_secret(name, key)
         if data is None:
             raise self._missing_key_error(name, key)
-        problem = "is not UTF-8 text"
-        with suppress(Exception):  # The text of the exception may contain the value.
-            text = data.decode("utf-8-sig").rstrip("\r\n")  # Some editors start a file with a byte order mark.
-            problem = f"is not {expected}" if text.strip() else "is empty"
-            if text.strip():
-                return parse(text)
-        raise SettingError(f'{key} of Secret "{name}" {problem}. Correct the value')
+        return _parse_value(f'{key} of Secret "{name}"', data, parse, expected)
 
     def has_secret(self, name: str, key: str) -> bool:
         """Return whether a Secret has a value for the key that is not blank."""
@@ -369,6 +371,14 @@ class DriverContext:
             raise UnconfirmedError(f"the command ended with an unexpected {type(error).__name__}") from error
         finally:
             self._is_sending = False
+
+
+def _parse_value[V: (str, bytes), T](subject: str, value: V, parse: Callable[[V], T], expected: str) -> T:
+    if not value.strip():
+        raise SettingError(f"{subject} is empty. Correct the value")
+    with suppress(Exception):  # The text of the exception may contain the value.
+        return parse(value)
+    raise SettingError(f"{subject} is not {expected}. Correct the value")
 
 
 def _single_line(text: str) -> str:

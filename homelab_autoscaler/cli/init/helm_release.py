@@ -14,7 +14,6 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, ClassVar, Final
 
-import yaml
 from pydantic import Field
 
 from homelab_api.conditions import sanitize_message
@@ -29,6 +28,7 @@ from homelab_autoscaler.install.lookup import find_operator_deployments, find_op
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.install.roles import MANAGER
 from homelab_autoscaler.runtime.client.reviews import SelfSubjectAccessReview
+from homelab_autoscaler.util import yaml_text
 from homelab_autoscaler.util.mappings import merge
 
 if TYPE_CHECKING:
@@ -186,4 +186,4 @@ def _write_chart(chart: JsonObject, folder: Path) -> None:
 
 
 def _objects(manifest: str) -> list[str]:
-    return sorted(json.dumps(body, sort_keys=True) for body in yaml.load_all(manifest, yaml.BaseLoader) if body)
+    return sorted(json.dumps(body, sort_keys=True) for body in yaml_text.load_all(manifest.encode()) if body)

@@ -5,12 +5,12 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
 
-import yaml
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
 from homelab_autoscaler.power.driver import CredentialsError, SettingError
 from homelab_autoscaler.power.transport.tls import context_for_pem
+from homelab_autoscaler.util import yaml_text
 from homelab_autoscaler.util.memory_file import in_memory_file
 
 if TYPE_CHECKING:
@@ -46,7 +46,7 @@ def read_login(context: DriverContext, secret_name: str) -> TalosLogin:
     has_separate_keys = any(context.has_secret(secret_name, key) for key in ("ca.crt", "tls.crt", "tls.key"))
     if context.has_secret(secret_name, "talosconfig") or not has_separate_keys:
         expected = "a talosconfig with ca, crt and key in its current context"
-        tls, certificate, key = context.parse_secret(secret_name, "talosconfig", _parse_talosconfig, expected)
+        tls, certificate, key = context.parse_secret_bytes(secret_name, "talosconfig", _parse_talosconfig, expected)
         pair = "crt and key in talosconfig"
     else:
         tls = context.parse_secret(secret_name, "ca.crt", _parse_ca, "a PEM certificate")
@@ -70,7 +70,7 @@ def read_login(context: DriverContext, secret_name: str) -> TalosLogin:
 
 def talosconfig_roles(text: str) -> frozenset[str]:
     """Return the roles of the current context. Raises any exception for malformed text, and may quote the text."""
-    return _roles(_parse_talosconfig(text)[1])
+    return _roles(_parse_talosconfig(text.encode())[1])
 
 
 def _roles(certificate: x509.Certificate) -> frozenset[str]:
@@ -78,8 +78,8 @@ def _roles(certificate: x509.Certificate) -> frozenset[str]:
     return frozenset(str(attribute.value) for attribute in organizations)
 
 
-def _parse_talosconfig(text: str) -> tuple[ssl.SSLContext, x509.Certificate, bytes]:
-    config = yaml.safe_load(text)
+def _parse_talosconfig(data: bytes) -> tuple[ssl.SSLContext, x509.Certificate, bytes]:
+    config = yaml_text.load(data)
     current = config["contexts"][config["context"]]
     return _parse_ca(current["ca"]), _parse_certificate(current["crt"]), _parse_key(current["key"])
 

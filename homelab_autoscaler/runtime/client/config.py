@@ -131,7 +131,6 @@ def load_config(
 
 
 def _from_files(path: str, context: str | None) -> ClientConfig:
-    import yaml  # noqa: PLC0415 - only needed with files
     from kubernetes.config import ConfigException, load_kube_config_from_dict  # noqa: PLC0415 - slow to import
 
     files = [Path(part) for part in path.split(os.pathsep) if part]
@@ -140,12 +139,21 @@ def _from_files(path: str, context: str | None) -> ClientConfig:
         raise ConfigError(f"kubeconfig not found: {', '.join(missing)}")
     configuration = _new_configuration()
     try:
-        content = _merge_kubeconfigs([(file, yaml.safe_load(file.read_text())) for file in files if file.exists()])
+        content = _merge_kubeconfigs([(file, _read_kubeconfig(file)) for file in files if file.exists()])
         load: Any = load_kube_config_from_dict
         load(content, context=context, client_configuration=configuration)
-    except (ConfigException, yaml.YAMLError, OSError, ValueError, KeyError, TypeError) as error:
+    except (ConfigException, OSError, ValueError, KeyError, TypeError) as error:
         raise ConfigError(f"kubeconfig {path} cannot be used: {error}") from error
     return _from_kubernetes_configuration(configuration, _context_namespace(content, context), path)
+
+
+def _read_kubeconfig(file: Path) -> JsonObject:
+    from homelab_autoscaler.util import yaml_text  # noqa: PLC0415 - only needed with files
+
+    try:
+        return yaml_text.load_kubeconfig(yaml_text.read_file(file))
+    except yaml_text.YamlError as error:
+        raise ConfigError(f"kubeconfig {file} cannot be used: {error}") from error
 
 
 # For each section of a kubeconfig: the key of an entry's settings, and the settings that are file paths.
@@ -155,22 +163,15 @@ _PATH_FIELDS: Final = {
 }
 
 
-def _merge_kubeconfigs(files: list[tuple[Path, Any]]) -> JsonObject:
+def _merge_kubeconfigs(files: list[tuple[Path, JsonObject]]) -> JsonObject:
     """Merge several kubeconfig files as kubectl does.
 
     The first entry with a given name wins, and so does the first current context. Relative paths refer to the
     directory of the file that contains the entry.
-
-    Raises:
-        ConfigError: A file is not a kubeconfig.
     """
     merged: JsonObject = {"apiVersion": "v1", "kind": "Config", "current-context": ""}
     entries_by_section: dict[str, dict[str, JsonObject]] = {"clusters": {}, "contexts": {}, "users": {}}
     for file, content in files:
-        if content is None:
-            continue
-        if not isinstance(content, dict):
-            raise ConfigError(f"kubeconfig {file} cannot be used: it is not a YAML mapping")
         merged["current-context"] = merged["current-context"] or content.get("current-context") or ""
         for section, by_name in entries_by_section.items():
             for entry in content.get(section) or []:

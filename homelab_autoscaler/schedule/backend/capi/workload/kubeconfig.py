@@ -10,13 +10,13 @@ import hashlib
 import re
 import ssl
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
-import yaml
 from urllib3.util import parse_url
 
 from homelab_api.core import Secret
 from homelab_api.fivespot.v1beta1 import KubeconfigSecretRef
+from homelab_autoscaler.util import yaml_text
 from homelab_autoscaler.util.memory_file import in_memory_file
 
 if TYPE_CHECKING:
@@ -24,9 +24,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.runtime import Client
 
-_MAX_BYTES: Final = 64 * 1024
-_MAX_DEPTH: Final = 16
-_MAX_YAML_EVENTS: Final = 2000
+_LIMITS: Final = yaml_text.Limits(size=64 * 1024, depth=16, values=2000)
 _HOST: Final = re.compile(r"[\w:-]{1,63}(\.[\w-]{1,63})*\.?", re.ASCII)
 _TOKEN: Final = re.compile(r"[!-~]*")
 _ACCEPTED_FIELDS: Final = {
@@ -156,35 +154,16 @@ def parse_kubeconfig(content: bytes) -> Kubeconfig:
 
 
 def _load_yaml(content: bytes) -> JsonObject:
-    if len(content) > _MAX_BYTES:
-        raise KubeconfigError(f"it is larger than {_MAX_BYTES // 1024} KiB. Keep only one context")
     try:
-        document = None if _is_too_complex(content) else yaml.safe_load(content)
-    except Exception:  # noqa: BLE001 - PyYAML raises many types, and its messages quote the document
-        document = None
-    if not isinstance(document, dict):
-        raise KubeconfigError(
-            "it is not a YAML mapping without aliases, or is too complex. Use `kubectl config view --minify --flatten`"
-        )
-    return document
-
-
-def _is_too_complex(content: bytes) -> bool:
-    """Return whether loading could be slow. Aliases take exponential time, and deep nesting takes quadratic time."""
-    depth = 0
-    for count, event in enumerate(yaml.parse(content)):
-        depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
-        if isinstance(event, yaml.AliasEvent) or depth > _MAX_DEPTH or count > _MAX_YAML_EVENTS:
-            return True
-    return False
+        return yaml_text.load_kubeconfig(content, _LIMITS)
+    except yaml_text.YamlError as error:
+        raise KubeconfigError(str(error)) from error
 
 
 def _entries(document: JsonObject, kind: str) -> dict[str, JsonObject]:
     """Return the settings of each cluster, user or context, by name."""
-    entries: Any = document.get(f"{kind}s") or []
-    if not isinstance(entries, list) or not all(isinstance(e, dict) and isinstance(e.get(kind), dict) for e in entries):
-        raise KubeconfigError(f"{kind}s is not a list of entries with name and {kind}. Correct it")
-    by_name = {_text(entry, "name"): entry[kind] for entry in entries}
+    entries = document.get(f"{kind}s") or []
+    by_name = {_text(entry, "name"): entry.get(kind) or {} for entry in entries}
     if len(by_name) < len(entries):
         raise KubeconfigError(f"two {kind}s have the same name. Remove one")
     return by_name

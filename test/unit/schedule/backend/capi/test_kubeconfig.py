@@ -10,7 +10,7 @@ from homelab_autoscaler.schedule.backend.capi.workload.kubeconfig import Kubecon
 from kube_sandbox.apiserver.transport.certificates import self_signed
 
 USER_FIELDS = ("exec", "auth-provider", "tokenFile", "client-certificate", "client-key", "password", "as", "as-groups")
-CLUSTER_FIELDS = ("certificate-authority", "insecure-skip-tls-verify", "proxy-url")
+CLUSTER_FIELDS = ("certificate-authority", "proxy-url")
 
 
 def encode(content):
@@ -26,6 +26,9 @@ def with_unused_user(name, user):
 REJECTED = {
     **{name: (kubeconfig(**{name: TOKEN}), f"field {name} is not allowed") for name in USER_FIELDS},
     **{name: (kubeconfig(cluster={name: TOKEN}), f"field {name} is not allowed") for name in CLUSTER_FIELDS},
+    "insecure": (kubeconfig(cluster={"insecure-skip-tls-verify": True}), "insecure-skip-tls-verify is not allowed"),
+    "switch": (kubeconfig(cluster={"insecure-skip-tls-verify": TOKEN}), "is not true or false"),
+    "tag": (f"token: !{TOKEN} a".encode(), "invalid YAML in line 1"),
     "empty-exec": (kubeconfig(exec={}), "field exec is not allowed"),
     "unused-exec": (with_unused_user("other", {"exec": {"command": TOKEN}}), "field exec is not allowed"),
     "same-name": (with_unused_user("main", {"token": TOKEN}), "two users have the same name"),
@@ -40,14 +43,14 @@ REJECTED = {
     "ca": (kubeconfig(cluster={"certificate-authority-data": encode(TOKEN.encode())}), "not a PEM certificate"),
     "key": (kubeconfig(**{"client-key-data": encode(TOKEN.encode())}), "its unencrypted key"),
     "no-context": (b"{}", "the current context"),
-    "syntax": (f"token: [{TOKEN}".encode(), "not a YAML mapping"),
-    "alias": (b"a: &a {}\nb: {<<: *a}", "without aliases"),
-    "nesting": (b"a: " + b"[" * 20 + b"]" * 20, "too complex"),
-    "many-values": (b"a: [" + b"1," * 2000 + b"]", "too complex"),
+    "syntax": (f"token: [{TOKEN}".encode(), "invalid YAML in line 2"),
+    "alias": (b"a: &a [" + b"1," * 99 + b"]\nb: [" + b"*a," * 99 + b"]", "limit of 2,000 values"),
+    "nesting": (b"a: " + b"[" * 20 + b"]" * 20, "more than 16 levels"),
+    "many-values": (b"a: [" + b"1," * 2000 + b"]", "limit of 2,000 values"),
     "server-name": (kubeconfig(cluster={"tls-server-name": f"{TOKEN}..lan"}), "tls-server-name is not a host name"),
-    "date": (b"a: 2026-13-01", "not a YAML mapping"),
+    "date": (b"a: 2026-13-01", "the current context"),
     "users-type": (b"users: [1]", "users is not a list of entries"),
-    "size": (b" " * 65537, "larger than 64 KiB"),
+    "size": (b" " * 65537, "limit of 64 KiB"),
 }
 
 
