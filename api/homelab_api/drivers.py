@@ -13,7 +13,18 @@ from pydantic import Field
 from homelab_api.driver_catalog import CHECK_USER, PLUG_IS_BUTTON
 from homelab_api.http_requests import HttpCommand, HttpMeter, HttpQuery, HttpStatus, StateValues
 from homelab_api.meta import KubeModel
-from homelab_api.schema import Bounds, CelRule, DnsSubdomain, ExplicitDefault, Host, LabelValue, ListType, OneOf, Port
+from homelab_api.schema import (
+    Bounds,
+    CelRule,
+    DnsSubdomain,
+    ExplicitDefault,
+    Host,
+    LabelValue,
+    ListType,
+    Number,
+    OneOf,
+    Port,
+)
 
 
 def _pattern_rule(pattern: str, expected: str, fix: str) -> CelRule:
@@ -34,7 +45,7 @@ Url = Annotated[
 ]
 Mac = Annotated[
     str,
-    Bounds(min_length=17, max_length=17),
+    Bounds(max_length=32),
     _pattern_rule("^([0-9A-Fa-f]{2}[:-]){5}[0-9A-Fa-f]{2}$", "a MAC address", "use the form 52:54:00:12:34:56"),
 ]
 HardAfter = Annotated[int | None, Bounds(minimum=10, maximum=3600)]
@@ -210,7 +221,7 @@ _RELAY_RULES = (
 class Relay(KubeModel):
     """Common settings of relays. A relay removes mains power without shutting down the operating system."""
 
-    idle_below_watts: Annotated[int | None, Bounds(minimum=1, maximum=1000)] = None
+    idle_below_watts: Annotated[Number | None, Bounds(minimum=1, maximum=1000)] = None
     """Remove power only after a working meter stays below this value. Required unless `cutRunning` is set."""
     cut_running: bool = False
     """Remove power without a meter, unless an earlier step failed to shut down the machine. Data may be lost."""

@@ -4,10 +4,11 @@ Use the markers in `Annotated[...]`. Only the CRD generator reads them. They are
 because the API server validates writes and objects stored under an older schema must stay readable.
 """
 
+import decimal
 from dataclasses import dataclass
 from typing import Annotated, Final
 
-from pydantic import BeforeValidator
+from pydantic import AllowInfNan, BeforeValidator, PlainSerializer
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,13 +95,45 @@ class IntOrString:
 
 
 @dataclass(frozen=True, slots=True)
+class NumberOrString:
+    """Also accepts any number for a string field. The field then has no type, so CEL rules cannot refer to it."""
+
+
+@dataclass(frozen=True, slots=True)
+class ListOrItem:
+    """Also accepts a single item for a list. The field then has no type, so CEL rules cannot refer to it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Pattern:
+    """An OpenAPI pattern, for a string that a CEL rule cannot check. It does not apply to a number.
+
+    Attributes:
+        regex: Matches a valid value, from `^` to `$`.
+        fix: Explains the fix, without characters that are special in a regular expression, other than dots.
+    """
+
+    regex: str
+    fix: str
+
+    def to_json(self) -> dict[str, str]:
+        """Return the keyword. The API server's error quotes only the pattern, so a dead alternative has the fix."""
+        return {"pattern": f"{self.regex}|$ {self.fix}"}
+
+
+@dataclass(frozen=True, slots=True)
+class NoDefault:
+    """Leaves the default out of the CRD, so that readers can tell whether the user has set the field."""
+
+
+@dataclass(frozen=True, slots=True)
 class OptionalInCrd:
     """Lets the API server store an object without this required field. Readers then drop the enclosing value."""
 
 
 @dataclass(frozen=True, slots=True)
 class Nullable:
-    """Allows `null`, which is treated as an absent value."""
+    """Stores `null`, which is treated as an absent value. Otherwise the API server drops it before any webhook."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -245,19 +278,37 @@ NodeAnnotations = Annotated[
     ),
 ]
 
-_QUANTITY_FIX: Final = 'use a number with an optional unit and no space, such as "16", "500m" or "32Gi"'
-Quantity = Annotated[
-    str,
-    Bounds(min_length=1, max_length=32),
-    pattern_rule(
-        "^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$", "a quantity", _QUANTITY_FIX
-    ),
+
+def _number_as_text(value: object) -> object:
+    """Return a number in decimal notation, without the noise of binary fractions. Other values stay as they are."""
+    if type(value) is float:
+        return f"{decimal.Decimal(f'{value:.15g}'):f}"
+    return str(value) if type(value) is int else value
+
+
+def _as_text_list(value: object) -> object:
+    """Put a single item in a list. Whatever its type, it becomes text, for which the webhook can name the fix."""
+    return [str(value)] if isinstance(value, str | int | float | dict) else value
+
+
+_AS_TEXT: Final = BeforeValidator(_number_as_text)
+IntOrText = Annotated[str, _AS_TEXT, IntOrString()]
+"""Text that the webhook checks, and that needs no quotes if it is a whole number."""
+ONE_OR_MORE: Final = (BeforeValidator(_as_text_list), ListOrItem())
+"""The markers of a list of texts that the webhook checks, and whose only item needs no brackets."""
+Number = Annotated[
+    float, AllowInfNan(allow_inf_nan=False), PlainSerializer(lambda value: int(value) if value.is_integer() else value)
 ]
+"""A number that can have a fraction. A whole number is written without one."""
+
+_QUANTITY_FIX: Final = 'use a number with an optional unit and no space, such as "16", "500m" or "32Gi"'
+_QUANTITY: Final = "^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$"
+Quantity = Annotated[str, Bounds(min_length=1, max_length=32), pattern_rule(_QUANTITY, "a quantity", _QUANTITY_FIX)]
 Quantities = Annotated[dict[str, Quantity], Bounds(max_properties=32), _key_rule()]
 """A map from resource name to quantity string, for example `cpu: "16"`."""
 _IntOrQuantity = Annotated[
     str,
-    BeforeValidator(lambda value: str(value) if type(value) is int else value),
+    _AS_TEXT,
     IntOrString(),
     Bounds(max_length=32),
     CelRule(
@@ -271,27 +322,45 @@ _IntOrQuantity = Annotated[
 ResourceList = Annotated[dict[str, _IntOrQuantity], Bounds(max_properties=30), _key_rule()]
 """Like `Quantities`, but a whole number needs no quotes, as in the built-in kinds."""
 
+TemplateResources = Annotated[
+    dict[str, Annotated[IntOrText, Bounds(min_length=1, max_length=32, minimum=0), Pattern(_QUANTITY, _QUANTITY_FIX)]],
+    Bounds(max_properties=32),
+    _key_rule(),
+]
+"""Like `ResourceList`, for a CRD that has no CEL budget left for the values."""
+
+_MAX_DECIMAL: Final = 10**15
 DecimalOrEmpty = Annotated[
     str,
-    Bounds(max_length=32),
-    pattern_rule(
-        "^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$",
-        "a decimal number",
-        'use a quoted number such as "0.5" or "0.012"',
-    ),
+    _AS_TEXT,
+    NumberOrString(),
+    Bounds(max_length=32, minimum=0, maximum=_MAX_DECIMAL),
+    Pattern("^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$", "use a number such as 0.5 or 0.012"),
 ]
 """A number that is not negative. An empty string is the same as omitting the field."""
+_RATE: Final = "^[0-9]+([.][0-9]+)?$"
+Price = Annotated[
+    str,
+    BeforeValidator(lambda value: _number_as_text(round(value, 9) if type(value) is float else value)),
+    NumberOrString(),
+    Bounds(min_length=1, max_length=16, minimum=0, maximum=999_999),
+    Pattern(_RATE, "use a number with a decimal point and no currency, such as 0.32"),
+]
+"""A `Rate` that needs no quotes. A number is rounded, so that its text is a valid `Rate`."""
 Rate = Annotated[
     str,
     Bounds(min_length=1, max_length=16),
-    pattern_rule("^[0-9]+([.][0-9]+)?$", "a rate", 'use a quoted decimal number, such as "0.012"'),
+    pattern_rule(_RATE, "a rate", 'use a quoted decimal number, such as "0.012"'),
 ]
 DECIMAL_PATTERN: Final = "^-?[0-9]+([.][0-9]+)?$"
 Decimal = Annotated[
     str,
-    Bounds(min_length=1, max_length=32),
-    pattern_rule(DECIMAL_PATTERN, "a number", 'use a quoted decimal number, such as "0.15" or "-20"'),
+    _AS_TEXT,
+    NumberOrString(),
+    Bounds(min_length=1, max_length=32, minimum=-_MAX_DECIMAL, maximum=_MAX_DECIMAL),
+    Pattern(DECIMAL_PATTERN, "use a number such as 0.15 or -20"),
 ]
+UnsignedDecimal = Annotated[Decimal, Bounds(minimum=0), Pattern(_RATE, "use a number without a sign, such as 0.02")]
 Currency = Annotated[
     str,
     Bounds(min_length=1, max_length=16),

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.crd import DEFINITIONS, model_description, nested_models, object_schema
 from homelab_api.fivespot.v1beta1 import MachinePhase, Mode, scheduled_machine
+from homelab_api.schema import DURATION_PATTERN
 from homelab_api.spotschedules.v1alpha1 import Direction
 from homelab_api.v2alpha1 import (
     Call,
@@ -89,12 +90,15 @@ def api_page() -> str:
     )
 
 
+def _parts(definition: Definition) -> dict[str, type[KubeModel]]:
+    """Return the models of a kind's spec and, if it has one, of its status."""
+    return {part: model for part, model in nested_models(definition.model).items() if part in {"spec", "status"}}
+
+
 def _shared_models() -> list[type[KubeModel]]:
     """Return the models that more than one field uses, sorted by name. Each gets its own section."""
     uses: Counter[type[KubeModel]] = Counter()
-    pending: list[type[KubeModel]] = [
-        nested_models(definition.model)[part] for definition in DEFINITIONS for part in ("spec", "status")
-    ]
+    pending: list[type[KubeModel]] = [model for definition in DEFINITIONS for model in _parts(definition).values()]
     while pending:
         model = pending.pop()
         uses[model] += 1
@@ -104,14 +108,16 @@ def _shared_models() -> list[type[KubeModel]]:
 
 
 def _kind_section(definition: Definition, shared: list[type[KubeModel]]) -> str:
-    resource, parts = definition.model.resource, nested_models(definition.model)
+    resource = definition.model.resource
     return "\n".join(
         [
             f"## {resource.kind}\n",
             f"{model_description(definition.model)}\n",
             f"API version: `{resource.api_version}`. List with `kubectl get {definition.short_names[-1]}`.\n",
-            _fields_section(f"{resource.kind} spec", parts["spec"], shared),
-            _fields_section(f"{resource.kind} status", parts["status"], shared, is_status=True),
+            *(
+                _fields_section(f"{resource.kind} {part}", model, shared, is_status=part == "status")
+                for part, model in _parts(definition).items()
+            ),
         ]
     )
 
@@ -144,7 +150,7 @@ def _type_name(schema: JsonObject) -> str:
     """Return the name of a field's type. For a list, return that of its items."""
     schema = schema.get("items", schema)
     if schema.get("x-kubernetes-int-or-string"):
-        return "duration"
+        return "duration" if DURATION_PATTERN in str(schema.get("x-kubernetes-validations")) else "string"
     if "enum" in schema:
         for enum_type, link in ENUM_LINKS.items():
             if [value for value in schema["enum"] if value] == list(enum_type):
@@ -152,14 +158,14 @@ def _type_name(schema: JsonObject) -> str:
         return ", ".join(f"`{value}`" for value in schema["enum"] if value)
     if "additionalProperties" in schema:
         return "map"
-    return "timestamp" if schema.get("format") == "date-time" else str(schema["type"])
+    return "timestamp" if schema.get("format") == "date-time" else str(schema.get("type", "number"))
 
 
 def _constraints(schema: JsonObject, *, required: bool) -> list[str]:
     parts = ["**Required.**"] if required else []
     if schema.get("default") not in (None, {}):
         parts.append(f"Default: `{_format_default(schema['default'])}`.")
-    if "minimum" in schema and "maximum" in schema:
+    if {"type", "minimum", "maximum"} <= schema.keys():
         parts.append(f"Range: {schema['minimum']}-{schema['maximum']}.")
     return parts
 

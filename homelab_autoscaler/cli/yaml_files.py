@@ -9,46 +9,61 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, override
 
 import yaml
+from pydantic import ValidationError
 
 from homelab_autoscaler.cli.errors import UsageError
+from homelab_autoscaler.cli.field_types import FieldTypeError, describe_invalid, with_field_types
+from homelab_autoscaler.util import yaml_text
 from homelab_autoscaler.util.mappings import merge
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
-    from homelab_api.meta import JsonObject
+    from homelab_api.meta import JsonObject, KubeObject
 
 
-class _Loader(yaml.SafeLoader):
-    """A YAML loader that reads timestamps, `=` and values such as `10:20:30` as strings, as kubectl does."""
-
-    @override
-    def resolve(self, kind: Any, value: Any, implicit: Any) -> str:
-        tag: str = super().resolve(kind, value, implicit)
-        is_string = kind is yaml.ScalarNode and (":" in value or tag.endswith((":timestamp", ":value")))
-        return self.DEFAULT_SCALAR_TAG if is_string else tag
-
-
-def read_documents(files: Iterable[str]) -> Iterator[tuple[str, JsonObject]]:
+def read_documents(files: Iterable[str], notes: list[str] | None = None) -> Iterator[tuple[str, JsonObject]]:
     """Yield `(location, object)` for each object in the YAML files. A `kind: List` yields its items. "-" is stdin.
 
+    Args:
+        files: The paths.
+        notes: Receives a line for each value that kubectl would need with other quotes.
+
     Raises:
-        UsageError: A file is unreadable, is not valid YAML, or contains a document that is not a mapping.
+        UsageError: A file is unreadable or not valid YAML, a document is not a mapping, or a value has the wrong type.
     """
     for file in files:
         try:
-            text = sys.stdin.read() if file == "-" else Path(file).read_text(encoding="utf-8")
-            documents = list(yaml.load_all(text, _Loader))
-        except (OSError, UnicodeDecodeError, yaml.YAMLError) as error:
-            raise UsageError(f"cannot read {file}: {error}") from error
+            data = sys.stdin.buffer.read(yaml_text.LIMITS.size + 1) if file == "-" else yaml_text.read_file(Path(file))
+            documents = yaml_text.load_all(data)
+        except OSError as error:
+            raise UsageError(f"cannot read {file}: {error.strerror}. Check the path.") from error
+        except yaml_text.YamlError as error:
+            raise UsageError(f"cannot read {file}: {error}.") from error
         for number, document in enumerate(documents, 1):
-            if document is None:
-                continue
             location = f"{file}, document {number}"
-            for item in _list_items(document):
-                if not isinstance(item, dict):
-                    raise UsageError(f"{location} is not a Kubernetes object. Each document must be a YAML mapping.")
-                yield location, item
+            for item in () if document is None else _list_items(document):
+                yield location, _read_object(location, item, [] if notes is None else notes)
+
+
+def _read_object(location: str, item: object, notes: list[str]) -> JsonObject:
+    if not isinstance(item, dict):
+        raise UsageError(f"{location} is not a Kubernetes object. Each document must be a YAML mapping.")
+    found: list[str] = []
+    try:
+        body = with_field_types(item, found)
+    except FieldTypeError as error:
+        raise UsageError(f"{location}: {error}.") from error
+    notes.extend(f"{location}: {note}." for note in found)
+    return body
+
+
+def parse_object[T: KubeObject](kind: type[T], location: str, body: JsonObject) -> T:
+    """Return the model of a manifest. Raises UsageError with the field, the value and the fix."""
+    try:
+        return kind.from_json(body)
+    except ValidationError as error:
+        raise UsageError(f"{location}: {describe_invalid(error)}.") from error
 
 
 def _list_items(document: Any) -> Iterable[Any]:
@@ -92,7 +107,8 @@ def split_documents(text: str) -> list[str]:
 
 def parse_document(text: str) -> list[JsonObject]:
     """Return the objects in one document that `read_documents` has accepted."""
-    return [item for document in yaml.load_all(text, _Loader) if document for item in _list_items(document)]
+    documents = filter(None, yaml_text.load_all(text.encode()))
+    return [with_field_types(item, notes=[]) for document in documents for item in _list_items(document)]
 
 
 def nest(path: Sequence[str], value: Any) -> Any:
@@ -106,7 +122,7 @@ def with_field(body: Any, path: Sequence[str], value: Any) -> Any:
         return [with_field(item, path[1:], value) if str(index) == path[0] else item for index, item in enumerate(body)]
     if isinstance(body, dict) and path and path[0] in body:
         return body | {path[0]: with_field(body[path[0]], path[1:], value)}
-    return merge(body, nest(path, value)) if isinstance(body, dict) and path else value
+    return merge(body, nest(path, value)) if isinstance(body, dict) and path else nest(path, value)
 
 
 def set_field(text: str, path: Sequence[str], value: Any) -> str | None:
@@ -115,7 +131,7 @@ def set_field(text: str, path: Sequence[str], value: Any) -> str | None:
     Returns:
         The new text, or None if the document's style does not allow that, for example because of an anchor.
     """
-    key, node, rest = None, yaml.compose(text, _Loader), list(path)
+    key, node, rest = None, yaml.compose(text, yaml.BaseLoader), list(path)
     assert node is not None
     while rest and isinstance(node, yaml.CollectionNode):
         if isinstance(node, yaml.SequenceNode):
@@ -127,8 +143,10 @@ def set_field(text: str, path: Sequence[str], value: Any) -> str | None:
             break
         (key, node), rest = entry, rest[1:]
     start, end = node.start_mark.index, node.end_mark.index
-    if not rest:
-        new = yaml.dump([value], Dumper=_Dumper, default_flow_style=True, width=sys.maxsize).strip()[1:-1]
+    is_empty = start == end  # A key without a value.
+    if is_empty or not rest:
+        new = yaml.dump([nest(rest, value)], Dumper=_Dumper, default_flow_style=True, width=sys.maxsize).strip()[1:-1]
+        new = f" {new}" if is_empty else new
         if key and isinstance(node, yaml.SequenceNode) and not node.flow_style:
             # A list in block style may be as far left as its key, and its end includes the comments that follow.
             start, end, new = key.end_mark.index, node.value[-1].end_mark.index, f": {new}"
@@ -141,7 +159,7 @@ def set_field(text: str, path: Sequence[str], value: Any) -> str | None:
         start = end = text.index("\n", key.end_mark.index) + 1
         new = textwrap.indent(as_yaml([nest(rest, value)]).removeprefix("---\n"), " " * node.start_mark.column)
     changed = text[:start] + new.replace("\n", "\r\n" if "\r\n" in text else "\n") + text[end:]
-    with suppress(yaml.YAMLError):
+    with suppress(yaml_text.YamlError, FieldTypeError):
         expected = [with_field(body, path, value) for body in parse_document(text)]
         return changed if parse_document(changed) == expected else None
     return None

@@ -16,6 +16,7 @@ from homelab_api.v2alpha1.pod import MinimalPodSpec, Volume
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.install.script_notes import script_notes
 from homelab_autoscaler.slot.pod_policy import PREVIOUS_OPERATOR_ACCOUNTS
+from homelab_autoscaler.util.last_applied import LAST_APPLIED
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable
@@ -29,13 +30,13 @@ _SERVER_SET_METADATA: Final = frozenset(
     {"creationTimestamp", "generation", "managedFields", "resourceVersion", "selfLink", "uid"}
 )
 _DROPPED_ANNOTATIONS: Final = (
-    "kubectl.kubernetes.io/last-applied-configuration",
+    LAST_APPLIED,
     names.ANNOTATION_LOCK,
     names.ANNOTATION_LOCK_OWNER,
     names.ANNOTATION_LOCK_TIMESTAMP,
     names.ANNOTATION_LOCK_TIMEOUT,
 )
-_POWER_ON_VALUES: Final = ("on", "true", True)  # YAML parses an unquoted `on` as true.
+_POWER_ON_VALUES: Final = ("on", "true", True)  # kubectl reads an unquoted `on` as true.
 _SCALING_FIELDS: Final = (
     "scaleDownUtilizationThreshold",
     "scaleDownGpuUtilizationThreshold",

@@ -21,6 +21,7 @@ from homelab_autoscaler.phase import has_foreign_cordon
 from homelab_autoscaler.phase.history import last_running_at
 from homelab_autoscaler.runtime import wait_start
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+from homelab_autoscaler.schedule.notes import schedule_notes
 from homelab_autoscaler.schedule.parser import parse_schedule, validate_windows
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.schedule.window import is_window_open, next_change
@@ -156,6 +157,11 @@ def validate_maintenance(spec: Maintenance) -> list[FieldError]:
     return validate_windows(_windows(spec), "spec.maintenance")
 
 
+def maintenance_notes(group: Group) -> list[str]:
+    """Return how the pool's maintenance windows are understood, if the user may have meant something else."""
+    return schedule_notes(_windows(group.spec.maintenance), "spec.maintenance") if group.spec.maintenance else []
+
+
 def next_open_time(spec: Maintenance, when: datetime) -> datetime | None:
     """Return the first time from `when` on at which a window is open, or None if the windows are invalid."""
     try:
@@ -169,7 +175,7 @@ def next_open_time(spec: Maintenance, when: datetime) -> datetime | None:
 
 
 def _windows(spec: Maintenance) -> Windows:
-    return Windows(windows=spec.windows, timezone=spec.timezone)
+    return Windows.model_validate(spec.model_dump(include={"windows", "timezone"}, exclude_unset=True))
 
 
 def _retry_at(snapshot: SlotSnapshot, spec: Maintenance) -> datetime | None:

@@ -44,10 +44,13 @@ if TYPE_CHECKING:
 
 __all__ = [
     "DAYS",
+    "DAY_RANGES",
+    "HOUR_RANGES",
     "MAX_DURATION",
     "Blocks",
     "Calendar",
     "FieldError",
+    "RangeSyntax",
     "ScheduleOverride",
     "duration_or_default",
     "format_override",
@@ -213,8 +216,8 @@ def _parse_calendar(schedule: Windows, path: str, errors: list[FieldError]) -> C
         )
         windows = []
     zone = _parse_zone(f"{path}.timezone", schedule.timezone, errors)
-    days = _parse_ranges(f"{path}.daysOfWeek", schedule.days_of_week, _WEEKDAYS, errors)
-    hours = _parse_ranges(f"{path}.hoursOfDay", schedule.hours_of_day, _HOURS, errors)
+    days = _parse_ranges(f"{path}.daysOfWeek", schedule.days_of_week, DAY_RANGES, errors)
+    hours = _parse_ranges(f"{path}.hoursOfDay", schedule.hours_of_day, HOUR_RANGES, errors)
     parsed_windows = [_parse_window(f"{path}.windows[{index}]", entry, errors) for index, entry in enumerate(windows)]
     parsed_exceptions = [
         _parse_exception(f"{path}.exceptions[{index}]", entry, errors)
@@ -252,7 +255,7 @@ def _suggest_zone(name: str) -> str:
     return known[matches[0]] if matches else ""
 
 
-def _parse_ranges(field: str, texts: Sequence[str], syntax: _RangeSyntax, errors: list[FieldError]) -> frozenset[int]:
+def _parse_ranges(field: str, texts: Sequence[str], syntax: RangeSyntax, errors: list[FieldError]) -> frozenset[int]:
     """Parse comma-separated days or hours and their ranges into a set. A range can wrap around, as in `fri-mon`."""
     part_count = sum(text.count(",") + 1 for text in texts)
     if part_count > _MAX_PARTS:
@@ -262,15 +265,13 @@ def _parse_ranges(field: str, texts: Sequence[str], syntax: _RangeSyntax, errors
     numbers: set[int] = set()
     for index, text in enumerate(texts):
         for part in text.split(","):
-            # A single value has one bound and a range has two. A third one, as in `9-12-17`, is an error.
-            bounds = [syntax.parse(bound.strip()) for bound in re.split("-| to ", fold(part), maxsplit=2)]
-            first, last = bounds[0], bounds[-1]
-            if first is None or last is None or len(bounds) > 2:
+            if (bounds := syntax.parse_bounds(part)) is None:
                 value = part.strip() or text  # For an empty part, as in `mon,,wed`, quote the whole entry.
                 is_empty_part = bool(text) and not part.strip()
                 problem = "has an extra comma" if is_empty_part else syntax.problem
                 errors.append(FieldError(f"{field}[{index}]", value, syntax.fix, Blocks.SCHEDULE, problem))
                 continue
+            first, last = bounds
             count = (last - first) % syntax.size + 1
             numbers.update((first + step) % syntax.size for step in range(count))
     return _intern(frozenset(numbers))
@@ -288,7 +289,7 @@ def _parse_hour(text: str) -> int | None:
 
 
 @dataclass(frozen=True, slots=True)
-class _RangeSyntax:
+class RangeSyntax:
     """Describes how to parse a list of days or hours, and the messages for invalid entries.
 
     Attributes:
@@ -303,14 +304,21 @@ class _RangeSyntax:
     problem: str
     fix: str
 
+    def parse_bounds(self, text: str) -> tuple[int, int] | None:
+        """Return the first and last number of a range or a single value, or None if it is invalid."""
+        # A single value has one bound and a range has two. A third one, as in `9-12-17`, is an error.
+        bounds = [self.parse(bound.strip()) for bound in re.split("-| to ", fold(text), maxsplit=2)]
+        first, last = bounds[0], bounds[-1]
+        return None if first is None or last is None or len(bounds) > 2 else (first, last)
 
-_WEEKDAYS: Final = _RangeSyntax(7, parse_weekday, "is not a day or a range of days", _DAYS_HINT)
-_HOURS: Final = _RangeSyntax(24, _parse_hour, "is not an hour or a range of hours", _HOURS_HINT)
+
+DAY_RANGES: Final = RangeSyntax(7, parse_weekday, "is not a day or a range of days", _DAYS_HINT)
+HOUR_RANGES: Final = RangeSyntax(24, _parse_hour, "is not an hour or a range of hours", _HOURS_HINT)
 
 
 def _parse_window(field: str, entry: TimeWindow, errors: list[FieldError]) -> WeeklyWindow | None:
     errors_before = len(errors)
-    days = _parse_ranges(f"{field}.days", entry.days, _WEEKDAYS, errors) if entry.days else _EVERY_DAY
+    days = _parse_ranges(f"{field}.days", entry.days, DAY_RANGES, errors) if entry.days else _EVERY_DAY
     start = _parse_minutes(f"{field}.from", entry.from_, MINUTES_PER_DAY - 1, errors)
     end = _parse_minutes(f"{field}.to", entry.to, MINUTES_PER_DAY, errors)
     if start is not None and start == end:

@@ -106,7 +106,7 @@ def validate_machine_fields(spec: ScheduledMachineSpec, name: str) -> list[Field
 
 
 def validate_reference(schedule: Schedule) -> list[FieldError]:
-    """Validate a reference to a schedule provider. This repeats the CRD's rules, for objects from another schema."""
+    """Validate a reference to a schedule provider. Most of this repeats the CRD's rules, for other schemas."""
     errors = []
     group, _, version = (schedule.api_version or "").partition("/")
     if group != SCHEDULE_PROVIDER_GROUP or not version:
@@ -117,6 +117,11 @@ def validate_reference(schedule: Schedule) -> list[FieldError]:
             errors.append(
                 FieldError(f"spec.schedule.{field}", "", f"set the schedule provider's {field}", Blocks.SCHEDULE)
             )
+    for field, ranges in (("daysOfWeek", schedule.days_of_week), ("hoursOfDay", schedule.hours_of_day)):
+        if ranges:
+            problem = "cannot be combined with a schedule provider"
+            fix = "remove it, or remove apiVersion, kind and name"
+            errors.append(FieldError(f"spec.schedule.{field}", ranges[0], fix, Blocks.NOTHING, problem))
     return errors
 
 

@@ -8,6 +8,7 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.spotschedules.v1alpha1 import TimeBasedSpotSchedule
 from homelab_autoscaler.lifecycle.observation.slot_objects import effective_schedule
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
+from homelab_autoscaler.schedule.notes import schedule_notes
 from homelab_autoscaler.schedule.parser import spec_warnings, validate_spec, validate_windows
 from homelab_autoscaler.schedule.shipped.time_based import empty_list_warnings
 from homelab_autoscaler.webhook.rejection import reject
@@ -16,6 +17,7 @@ from homelab_autoscaler.webhook.standalone import schedule_errors
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
+    from homelab_api.meta import KubeObject
     from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.schedule.validation import FieldError
 
@@ -52,6 +54,7 @@ class ScheduledMachineValidator:
         slot = self._get_slot(schedule.namespace, schedule.spec.slot_ref.name) if schedule.spec.slot_ref else None
         causes += new_causes(schedule_errors(schedule, slot), schedule_errors(old, slot))
         warnings = [*spec_warnings(schedule.spec), *self._slot_warnings(schedule, slot)]
+        warnings += new_notes(lambda obj: schedule_notes(obj.spec.schedule, "spec.schedule"), schedule, old)
         return reject(causes, warnings) if causes else allow(*warnings)
 
     def _slot_warnings(self, schedule: ScheduledMachine, slot: Node | None) -> Iterable[str]:
@@ -76,10 +79,19 @@ def validate_time_based_schedule(request: AdmissionRequest) -> Decision:
     """Validate an admission request for a TimeBasedSpotSchedule. An update is only rejected for new errors."""
     if request.operation not in {"CREATE", "UPDATE"} or request.subresource:
         return allow()
-    spec = request.decode(TimeBasedSpotSchedule).spec
+    schedule = request.decode(TimeBasedSpotSchedule)
+    spec = schedule.spec
     old = request.decode_old(TimeBasedSpotSchedule) if request.operation == "UPDATE" else None
     causes = new_causes(validate_windows(spec, "spec"), validate_windows(old.spec, "spec") if old else ())
-    return reject(causes) if causes else allow(*empty_list_warnings(spec))
+    notes = new_notes(lambda obj: schedule_notes(obj.spec, "spec"), schedule, old)
+    return reject(causes) if causes else allow(*empty_list_warnings(spec), *notes)
+
+
+def new_notes[T: KubeObject](notes_of: Callable[[T], list[str]], new: T, old: T | None) -> list[str]:
+    """Return the notes that the old object did not have, so that other updates, such as annotations, get none."""
+    notes = notes_of(new)
+    known = notes_of(old) if old and notes else []
+    return [note for note in notes if note not in known]
 
 
 def new_causes(errors: Iterable[FieldError], old_errors: Iterable[FieldError]) -> list[FieldCause]:

@@ -10,19 +10,20 @@ from homelab_api.http_requests import SECRET_PLACEHOLDER
 from homelab_api.partial import UNKNOWN_NAME
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.lifecycle.jobs.command import check_request
-from homelab_autoscaler.maintenance.plan import validate_maintenance
+from homelab_autoscaler.maintenance.plan import maintenance_notes, validate_maintenance
 from homelab_autoscaler.provider.options import parse_threshold
 from homelab_autoscaler.provider.template import missing_capacity_message
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
 from homelab_autoscaler.schedule.validation import Blocks, FieldError, pattern_warnings, validate_patterns
 from homelab_autoscaler.slot.depends_on import describe_cycle
 from homelab_autoscaler.slot.device_conflicts import devices_of_slot, find_device_conflicts, index_by_device
+from homelab_autoscaler.slot.empty_keys import empty_key_notes
 from homelab_autoscaler.slot.node_protection import NodeProtection
 from homelab_autoscaler.slot.node_slots import node_slots
 from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.slot.taint_conflicts import HIDDEN_TAINTS_FIX, conflicting_taints, describe_hidden_taints
 from homelab_autoscaler.webhook.rejection import reject
-from homelab_autoscaler.webhook.scheduled_machines import new_causes
+from homelab_autoscaler.webhook.scheduled_machines import new_causes, new_notes
 from homelab_autoscaler.webhook.standalone import ignored_client_errors, standalone_warnings
 
 if TYPE_CHECKING:
@@ -105,7 +106,7 @@ class SlotValidator:
             *self._validate_pod_specs(slot, old),
             *self._validate_process_patterns(slot, old),
         ]
-        warnings = list(self._warnings(slot))
+        warnings = [*self._warnings(slot), *new_notes(empty_key_notes, slot, old)]
         if old is None or old.spec.power != slot.spec.power or old.spec.activity_check != slot.spec.activity_check:
             warnings += (*_power_warnings(slot), *_startup_warnings(slot))
         if conflicts and not causes:
@@ -311,8 +312,17 @@ def _ups_errors(group: Group | None) -> list[FieldError]:
     return [FieldError("spec.ups.nut.address", address, fix, Blocks.NOTHING)] if fix else []
 
 
+def _tariff_errors(group: Group | None) -> list[FieldError]:
+    tariff = group.spec.energy if group else None
+    if tariff is None or bool(tariff.price_per_kwh) == bool(tariff.currency):
+        return []
+    field, other = ("currency", "pricePerKWh") if tariff.currency else ("pricePerKWh", "currency")
+    value, fix = tariff.currency or tariff.price_per_kwh or "", "set both, such as 0.32 and EUR, or neither"
+    return [FieldError(f"spec.energy.{field}", value, fix, Blocks.NOTHING, f"needs {other}")]
+
+
 class GroupValidator:
-    """Rejects a Group with invalid taints, maintenance windows or UPS address, and warns about size and capacity.
+    """Rejects a Group with invalid taints, maintenance windows, UPS address or price, and warns about other fields.
 
     Args:
         slots_of_group: Returns the slots of a Group, given its namespace and name.
@@ -328,10 +338,12 @@ class GroupValidator:
         group = request.decode(Group)
         old = request.decode_old(Group) if request.operation == "UPDATE" else None
         slots = list(self._slots_of_group(group.namespace, group.name))
-        warnings = list(self._warnings(group, slots))
+        warnings = [*self._warnings(group, slots), *new_notes(empty_key_notes, group, old)]
+        warnings += new_notes(maintenance_notes, group, old)
         causes = [] if group.deleting else list(self._validate_taints(group, old, slots))
         causes += new_causes(_maintenance_errors(group), _maintenance_errors(old))
         causes += new_causes(_ups_errors(group), _ups_errors(old))
+        causes += new_causes(_tariff_errors(group), _tariff_errors(old))
         return reject(causes, warnings) if causes else allow(*warnings)
 
     def _validate_taints(self, group: Group, old: Group | None, slots: Iterable[Node]) -> Iterable[FieldCause]:

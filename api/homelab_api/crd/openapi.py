@@ -21,10 +21,14 @@ from homelab_api.schema import (
     CelRule,
     ExplicitDefault,
     IntOrString,
+    ListOrItem,
     ListType,
+    NoDefault,
     Nullable,
+    NumberOrString,
     OneOf,
     OptionalInCrd,
+    Pattern,
     SchemaFrom,
 )
 
@@ -35,13 +39,26 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
 _DEFAULT_MAX_LENGTH: Final = 1024
+_SCALARS: Final[dict[type, JsonObject]] = {
+    bool: {"type": "boolean"},
+    int: {"type": "integer", "format": "int64"},
+    float: {"type": "number"},
+    str: {"type": "string", "maxLength": _DEFAULT_MAX_LENGTH},
+    datetime: {"type": "string", "format": "date-time", "maxLength": MAX_SCALAR_LENGTH},
+}
+_WITHOUT_TYPE: Final = {"x-kubernetes-preserve-unknown-fields": True}
+_NO_OTHER_TYPES: Final = {"maxItems": 0, "maxProperties": 0, "not": {"enum": [True, False, [], {}]}}
+"""Leaves only strings and numbers for a field without a type."""
 _MARKERS: Final = (
     AnyObject,
     Bounds,
     IntOrString,
+    ListOrItem,
     ListType,
     Nullable,
+    NumberOrString,
     OneOf,
+    Pattern,
     CelRule,
     SchemaFrom,
     ExplicitDefault,
@@ -83,7 +100,7 @@ def object_schema(model: type[KubeModel], *, defaults: bool = True, skip: frozen
         properties[json_name] = {"description": descriptions[name], **schema}
         if field.is_required() and OptionalInCrd() not in field.metadata:
             required.append(json_name)
-        elif defaults:
+        elif defaults and NoDefault() not in field.metadata:
             properties[json_name] |= _default_keyword(field)
     schema = {"type": "object", "description": model_description(model), "properties": properties}
     if required:
@@ -128,22 +145,32 @@ def _value_schema(path: str, annotation: Any, markers: list[Any], *, defaults: b
         schema["properties"] = {name: _without_description(field) for name, field in schema["properties"].items()}
     rules_of_type = schema.pop("x-kubernetes-validations", [])
     for marker in markers:
-        match marker:
-            case Bounds():
-                schema |= marker.to_json()
-            case OneOf():
-                schema["enum"] = [str(value) for value in marker.values]
-                schema.pop("maxLength", None)
-            case IntOrString():
-                del schema["type"]
-                schema["x-kubernetes-int-or-string"] = True
-            case Nullable():
-                schema["nullable"] = True
-            case ListType():
-                schema["x-kubernetes-list-type"] = marker.kind
-                if marker.keys:
-                    schema["x-kubernetes-list-map-keys"] = list(marker.keys)
+        _apply_marker(schema, marker)
     return schema | _validations([marker for marker in markers if isinstance(marker, CelRule)], rules_of_type)
+
+
+def _apply_marker(schema: JsonObject, marker: object) -> None:
+    match marker:
+        case Bounds() | Pattern():
+            schema |= marker.to_json()
+        case OneOf():
+            schema["enum"] = [str(value) for value in marker.values]
+            schema.pop("maxLength", None)
+        case IntOrString():
+            del schema["type"]
+            schema["x-kubernetes-int-or-string"] = True
+        case NumberOrString():
+            del schema["type"]
+            schema |= _WITHOUT_TYPE | _NO_OTHER_TYPES
+        case ListOrItem():
+            del schema["type"]
+            schema |= _WITHOUT_TYPE | {"maxLength": schema["items"]["maxLength"]}
+        case Nullable():
+            schema["nullable"] = True
+        case ListType():
+            schema["x-kubernetes-list-type"] = marker.kind
+            if marker.keys:
+                schema["x-kubernetes-list-map-keys"] = list(marker.keys)
 
 
 def _resolve_model(model: type | str) -> type:
@@ -169,7 +196,7 @@ def _unwrap(annotation: Any, markers: list[Any]) -> tuple[Any, list[Any]]:
     return annotation, outer
 
 
-def _type_schema(path: str, annotation: Any, *, defaults: bool) -> JsonObject:  # noqa: PLR0911 - one branch per type
+def _type_schema(path: str, annotation: Any, *, defaults: bool) -> JsonObject:
     """Return the schema of a bare type, which is not wrapped in `Annotated[...]` or `| None`."""
     origin = get_origin(annotation)
     arguments = get_args(annotation)
@@ -178,14 +205,8 @@ def _type_schema(path: str, annotation: Any, *, defaults: bool) -> JsonObject:  
     if origin is dict and arguments[1] is not Any:
         values = _value_schema(f"{path}[]", arguments[1], markers=[], defaults=defaults)
         return {"type": "object", "additionalProperties": values}
-    if annotation is bool:
-        return {"type": "boolean"}
-    if annotation is int:
-        return {"type": "integer", "format": "int64"}
-    if annotation is str:
-        return {"type": "string", "maxLength": _DEFAULT_MAX_LENGTH}
-    if annotation is datetime:
-        return {"type": "string", "format": "date-time", "maxLength": MAX_SCALAR_LENGTH}
+    if annotation in _SCALARS:
+        return dict(_SCALARS[annotation])
     if annotation is timedelta:
         # Users often forget the unit. With int-or-string, a bare number reaches the CEL rule, which explains the fix.
         return {"x-kubernetes-int-or-string": True, "maxLength": 32} | _validations([DURATION_RULE])

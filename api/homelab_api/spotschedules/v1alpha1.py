@@ -13,7 +13,7 @@ from pydantic import Field, ValidationError
 from homelab_api.fivespot.v1beta1 import SCHEDULE_PROVIDER_GROUP, Windows
 from homelab_api.meta import Conditions, Duration, JsonObject, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
-from homelab_api.schema import Bounds, CelRule, Decimal, DnsLabel, max_duration, min_duration
+from homelab_api.schema import Bounds, Decimal, DnsLabel, UnsignedDecimal, max_duration, min_duration
 
 READY: Final = "Ready"
 """The condition that reports whether `status.active` is up to date."""
@@ -96,13 +96,6 @@ class Direction(StrEnum):
     """Active when the value is less than the threshold."""
 
 
-_NOT_NEGATIVE: Final = CelRule(
-    "!self.startsWith('-')",
-    "must not be negative: remove the minus sign",
-    "'\"' + self + '\" must not be negative: remove the minus sign'",
-)
-
-
 class PrometheusSpotScheduleSpec(Spec):
     """The query, and how its value becomes `status.active`."""
 
@@ -113,8 +106,8 @@ class PrometheusSpotScheduleSpec(Spec):
     active_when: Direction
     """The side of the threshold on which the schedule provider is active."""
     threshold: Decimal
-    """The value to compare with, for example `"0.15"`."""
-    hysteresis: Annotated[Decimal, _NOT_NEGATIVE] = "0"
+    """The value to compare with, for example `0.15`."""
+    hysteresis: UnsignedDecimal = "0"
     """Once active, stay active until the value is this far on the other side of the threshold."""
     min_on_time: Annotated[Duration, max_duration("7d")] = timedelta()
     """Stay active for at least this long."""

@@ -18,7 +18,8 @@ from homelab_api.schema import (
     DecimalOrEmpty,
     Labels,
     ListType,
-    Quantities,
+    Nullable,
+    TemplateResources,
     max_duration,
 )
 from homelab_api.v2alpha1.demand import WakeFor, WakeOnDemand, WakeOnDemandStatus
@@ -42,9 +43,9 @@ Size = Annotated[int, Bounds(minimum=0, maximum=10000)]
 class NodeTemplate(KubeModel):
     """The node that a machine of the pool provides. Used to scale up from zero."""
 
-    capacity: Quantities = Field(default_factory=dict)
-    """Resources of the machine, for example `cpu: "16"`."""
-    allocatable: Quantities = Field(default_factory=dict)
+    capacity: TemplateResources = Field(default_factory=dict)
+    """Resources of the machine, for example `cpu: 16`."""
+    allocatable: TemplateResources = Field(default_factory=dict)
     """Resources available to pods, if less than `capacity`. If too high, machines boot for pods that do not fit."""
     labels: Labels = Field(default_factory=dict)
     """Labels that the node will have."""
@@ -99,7 +100,7 @@ class GroupSpec(Spec):
     )
 
     scale_down_utilization_threshold: DecimalOrEmpty | None = None
-    """A machine with a utilization below this fraction, such as "0.5", may be powered off."""
+    """A machine with a utilization below this fraction, such as 0.5, may be powered off."""
     scale_down_gpu_utilization_threshold: DecimalOrEmpty | None = None
     """Like `scaleDownUtilizationThreshold`, for machines with GPUs."""
     scale_down_unneeded_time: Annotated[Duration | None, max_duration()] = None
@@ -121,11 +122,11 @@ class GroupSpec(Spec):
     """Taints kept on every node of the pool, from its registration until its claim ends."""
     node_labels: Labels = Field(default_factory=dict)
     """Labels kept on every node of the pool."""
-    wake_on_demand: WakeOnDemand | None = None
+    wake_on_demand: Annotated[WakeOnDemand | None, Nullable()] = None
     """Power on machines for pending pods, and power off idle machines, without Cluster Autoscaler."""
-    ups: Ups | None = None
+    ups: Annotated[Ups | None, Nullable()] = None
     """Power off the machines during a power cut, and bring them back when power returns."""
-    maintenance: Maintenance | None = None
+    maintenance: Annotated[Maintenance | None, Nullable()] = None
     """Boot machines that have been off for a long time, one at a time."""
     wake_for_rollouts: bool | None = None
     """Boot machines whose kept Node would block the rollout of a DaemonSet, or has a pod waiting on it.

@@ -6,7 +6,7 @@ from typing import Annotated
 from pydantic import Field
 
 from homelab_api.meta import Duration, KubeModel
-from homelab_api.schema import POSITIVE_DURATION, Bounds, ListType, max_duration
+from homelab_api.schema import POSITIVE_DURATION, Bounds, ListType, NoDefault, max_duration
 from homelab_api.time_window import TimeWindow
 
 
@@ -19,5 +19,5 @@ class Maintenance(KubeModel):
     """How long the machine stays on once it is ready, at most 24h. The end of a window does not shorten it."""
     windows: Annotated[list[TimeWindow], ListType("atomic"), Bounds(max_items=64)] = Field(default_factory=list)
     """When a machine may be booted. Empty means at any time."""
-    timezone: Annotated[str, Bounds(max_length=64)] = "UTC"
-    """Time zone of the windows, for example `Europe/Berlin`."""
+    timezone: Annotated[str, Bounds(max_length=64), NoDefault()] = "UTC"
+    """Time zone of the windows, for example `Europe/Berlin`. The default is UTC."""

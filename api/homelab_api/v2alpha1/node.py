@@ -23,6 +23,8 @@ from homelab_api.schema import (
     Labels,
     ListType,
     NodeAnnotations,
+    Nullable,
+    Number,
     OneOf,
     OptionalInCrd,
     ResourceList,
@@ -46,7 +48,7 @@ from homelab_api.v2alpha1.group import Group, Taints
 from homelab_api.v2alpha1.pod import MIN_JOB_TTL, MinimalPodSpec
 from homelab_api.v2alpha1.power import DEFAULT_TIMEOUT, ActivityCheck, Sleep, SlotPower
 from homelab_api.v2alpha1.probe import Probe, ProbeStatus
-from homelab_api.v2alpha1.request import PowerOffDelayList, RequestList
+from homelab_api.v2alpha1.request import PowerObstacleList, PowerOffDelayList, RequestList
 
 Name = Annotated[str, Bounds(max_length=253)]
 
@@ -65,7 +67,7 @@ _PHASE_OR_EMPTY: Final = OneOf(("", *SlotPhase))
 
 
 class Pricing(KubeModel):
-    """Hourly cost of a machine and of a pod, as decimal strings."""
+    """Hourly cost of a machine and of a pod."""
 
     hourly_rate: DecimalOrEmpty = "0"
     """Hourly cost of the machine. The cheapest free machine is powered on first."""
@@ -78,16 +80,16 @@ class Watts(KubeModel):
 
     rules: ClassVar[tuple[CelRule, ...]] = (
         CelRule(
-            "!has(self.idle) || !has(self.max) || self.max == 0 || self.idle <= self.max",
+            "!has(self.idle) || !has(self.max) || self.max == 0.0 || self.idle <= self.max",
             "watts.idle is greater than watts.max: lower idle or raise max",
         ),
     )
 
-    idle: Annotated[int, Bounds(minimum=0, maximum=100000)] = 0
+    idle: Annotated[Number, Bounds(minimum=0, maximum=100000)] = 0
     """Watts when idle."""
-    max: Annotated[int, Bounds(minimum=0, maximum=100000)] = 0
+    max: Annotated[Number, Bounds(minimum=0, maximum=100000)] = 0
     """Watts under full load."""
-    standby: Annotated[int, Bounds(minimum=0, maximum=100000)] = 0
+    standby: Annotated[Number, Bounds(minimum=0, maximum=100000)] = 0
     """Watts when powered off."""
 
 
@@ -150,7 +152,7 @@ class SlotSpec(Spec):
     """Node name that the machine's kubelet registers. It cannot change while a claim is active."""
     probe: Probe | None = None
     """For a machine that is not a Kubernetes node: how the operator sees that it is on. Its shutdown is optional."""
-    wake_on_connection: WakeOnConnection | None = None
+    wake_on_connection: Annotated[WakeOnConnection | None, Nullable()] = None
     """Wakes a machine with a probe when a client connects to it. Needs the Helm value `wakeOnConnection.enabled`."""
     depends_on: Annotated[list[DnsSubdomain], ListType("set"), Bounds(max_items=8)] = Field(default_factory=list)
     """Slots in this namespace whose machines must be on while this one is, for example its hypervisor."""
@@ -162,7 +164,7 @@ class SlotSpec(Spec):
     """Custom pod that powers the machine off."""
     reclaim_pod_spec: MinimalPodSpec | None = None
     """Custom pod that makes a reclaimed machine leave the cluster without powering it off."""
-    activity_check: ActivityCheck | None = None
+    activity_check: Annotated[ActivityCheck | None, Nullable()] = None
     """Asks the machine before each power-off whether a person or a program is using it. If so, it stays on."""
     pricing: Pricing | None = None
     """Cost of the machine."""
@@ -349,6 +351,8 @@ class SlotStatus(KubeModel):
     """All requests for the machine, including those that are overruled."""
     power_off_delays: PowerOffDelayList = Field(default_factory=list)
     """Everything that delays the power-off. Empty unless a power-off is due."""
+    obstacles: PowerObstacleList = Field(default_factory=list)
+    """What forbids power commands, such as a protected node. It is listed even if no command is due."""
     last_claim: LastClaim | None = None
     """Summary of the most recently finished claim."""
     last_transition_time: Time | None = None

@@ -54,20 +54,20 @@ spec:
                   daysOfWeek:
                     description: Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated
                       by commas.
-                    type: array
                     items:
-                      type: string
                       maxLength: 1024
-                    x-kubernetes-list-type: atomic
+                      x-kubernetes-int-or-string: true
+                    x-kubernetes-preserve-unknown-fields: true
+                    maxLength: 1024
                     maxItems: 256
                   hoursOfDay:
                     description: Whole hours such as `9`, or inclusive ranges such as `9-17`. An entry can list
                       several, separated by commas.
-                    type: array
                     items:
-                      type: string
                       maxLength: 1024
-                    x-kubernetes-list-type: atomic
+                      x-kubernetes-int-or-string: true
+                    x-kubernetes-preserve-unknown-fields: true
+                    maxLength: 1024
                     maxItems: 256
                   windows:
                     description: Time ranges with minute precision, in addition to `hoursOfDay`.
@@ -78,21 +78,21 @@ spec:
                         days:
                           description: Days on which the window starts, for example `mon-fri`. Empty means every
                             day.
-                          type: array
                           items:
                             type: string
                             maxLength: 316
-                          x-kubernetes-list-type: atomic
+                          x-kubernetes-preserve-unknown-fields: true
+                          maxLength: 316
                           maxItems: 7
                         from:
                           description: Start time (inclusive), for example `"22:30"`.
-                          type: string
                           maxLength: 16
+                          x-kubernetes-int-or-string: true
                         to:
                           description: End time (exclusive). Use `"24:00"` for midnight. A time before `from` is
                             on the next day.
-                          type: string
                           maxLength: 16
+                          x-kubernetes-int-or-string: true
                       required:
                       - from
                       - to
@@ -122,10 +122,9 @@ spec:
                     x-kubernetes-list-type: atomic
                     maxItems: 512
                   timezone:
-                    description: Time zone of the schedule, for example `Europe/Berlin`.
+                    description: Time zone of the schedule, for example `Europe/Berlin`. The default is UTC.
                     type: string
                     maxLength: 64
-                    default: UTC
                   apiVersion:
                     description: API group and version of the schedule provider. The group must be `spotschedules.5spot.finos.org`.
                     type: string
@@ -167,11 +166,10 @@ spec:
                 - rule: has(self.apiVersion) == has(self.kind) && has(self.kind) == has(self.name)
                   message: 'a reference to a schedule provider is incomplete: set all of apiVersion, kind and name'
                   reason: FieldValueRequired
-                - rule: '!has(self.kind) || (!has(self.daysOfWeek) || size(self.daysOfWeek) == 0) && (!has(self.hoursOfDay)
-                    || size(self.hoursOfDay) == 0) && (!has(self.windows) || size(self.windows) == 0) && (!has(self.exceptions)
+                - rule: '!has(self.kind) || (!has(self.windows) || size(self.windows) == 0) && (!has(self.exceptions)
                     || size(self.exceptions) == 0)'
-                  message: 'daysOfWeek, hoursOfDay, windows and exceptions cannot be combined with a schedule provider:
-                    remove them, or remove apiVersion, kind and name'
+                  message: 'windows and exceptions cannot be combined with a schedule provider: remove them, or
+                    remove apiVersion, kind and name'
                   reason: FieldValueForbidden
               slotRef:
                 description: The slot that follows this schedule. Immutable. Omit it to create the machine with
@@ -395,14 +393,14 @@ spec:
               gracefulShutdownTimeout:
                 description: Grace period after the window closes. The node is cordoned, and its pods can finish
                   before the drain starts.
-                type: string
                 maxLength: 1024
+                x-kubernetes-int-or-string: true
                 default: 5m
               nodeDrainTimeout:
                 description: Timeout of the drain that follows the grace period. A pod that cannot be evicted can
                   keep the machine longer.
-                type: string
                 maxLength: 1024
+                x-kubernetes-int-or-string: true
                 default: 5m
               killSwitch:
                 description: Remove the machine immediately, without grace period or drain, and keep it out while
@@ -907,20 +905,20 @@ spec:
                   daysOfWeek:
                     description: Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated
                       by commas.
-                    type: array
                     items:
-                      type: string
                       maxLength: 1024
-                    x-kubernetes-list-type: atomic
+                      x-kubernetes-int-or-string: true
+                    x-kubernetes-preserve-unknown-fields: true
+                    maxLength: 1024
                     maxItems: 256
                   hoursOfDay:
                     description: Whole hours such as `9`, or inclusive ranges such as `9-17`. An entry can list
                       several, separated by commas.
-                    type: array
                     items:
-                      type: string
                       maxLength: 1024
-                    x-kubernetes-list-type: atomic
+                      x-kubernetes-int-or-string: true
+                    x-kubernetes-preserve-unknown-fields: true
+                    maxLength: 1024
                     maxItems: 256
                   windows:
                     description: Time ranges with minute precision, in addition to `hoursOfDay`.
@@ -931,21 +929,21 @@ spec:
                         days:
                           description: Days on which the window starts, for example `mon-fri`. Empty means every
                             day.
-                          type: array
                           items:
                             type: string
                             maxLength: 316
-                          x-kubernetes-list-type: atomic
+                          x-kubernetes-preserve-unknown-fields: true
+                          maxLength: 316
                           maxItems: 7
                         from:
                           description: Start time (inclusive), for example `"22:30"`.
-                          type: string
                           maxLength: 16
+                          x-kubernetes-int-or-string: true
                         to:
                           description: End time (exclusive). Use `"24:00"` for midnight. A time before `from` is
                             on the next day.
-                          type: string
                           maxLength: 16
+                          x-kubernetes-int-or-string: true
                       required:
                       - from
                       - to
@@ -975,10 +973,9 @@ spec:
                     x-kubernetes-list-type: atomic
                     maxItems: 512
                   timezone:
-                    description: Time zone of the schedule, for example `Europe/Berlin`.
+                    description: Time zone of the schedule, for example `Europe/Berlin`. The default is UTC.
                     type: string
                     maxLength: 64
-                    default: UTC
                   apiVersion:
                     description: API group and version of the schedule provider. The group must be `spotschedules.5spot.finos.org`.
                     type: string
@@ -1020,11 +1017,10 @@ spec:
                 - rule: has(self.apiVersion) == has(self.kind) && has(self.kind) == has(self.name)
                   message: 'a reference to a schedule provider is incomplete: set all of apiVersion, kind and name'
                   reason: FieldValueRequired
-                - rule: '!has(self.kind) || (!has(self.daysOfWeek) || size(self.daysOfWeek) == 0) && (!has(self.hoursOfDay)
-                    || size(self.hoursOfDay) == 0) && (!has(self.windows) || size(self.windows) == 0) && (!has(self.exceptions)
+                - rule: '!has(self.kind) || (!has(self.windows) || size(self.windows) == 0) && (!has(self.exceptions)
                     || size(self.exceptions) == 0)'
-                  message: 'daysOfWeek, hoursOfDay, windows and exceptions cannot be combined with a schedule provider:
-                    remove them, or remove apiVersion, kind and name'
+                  message: 'windows and exceptions cannot be combined with a schedule provider: remove them, or
+                    remove apiVersion, kind and name'
                   reason: FieldValueForbidden
               slotRef:
                 description: The slot that follows this schedule. Immutable. Omit it to create the machine with
@@ -1248,14 +1244,14 @@ spec:
               gracefulShutdownTimeout:
                 description: Grace period after the window closes. The node is cordoned, and its pods can finish
                   before the drain starts.
-                type: string
                 maxLength: 1024
+                x-kubernetes-int-or-string: true
                 default: 5m
               nodeDrainTimeout:
                 description: Timeout of the drain that follows the grace period. A pod that cannot be evicted can
                   keep the machine longer.
-                type: string
                 maxLength: 1024
+                x-kubernetes-int-or-string: true
                 default: 5m
               killSwitch:
                 description: Remove the machine immediately, without grace period or drain, and keep it out while

@@ -51,23 +51,35 @@ spec:
             type: object
             properties:
               scaleDownUtilizationThreshold:
-                description: A machine with a utilization below this fraction, such as "0.5", may be powered off.
-                type: string
+                description: A machine with a utilization below this fraction, such as 0.5, may be powered off.
                 maxLength: 32
-                x-kubernetes-validations:
-                - rule: self.matches('^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$')
-                  message: 'not a decimal number: use a quoted number such as "0.5" or "0.012"'
-                  messageExpression: '''"'' + self + ''" is not a decimal number: use a quoted number such as "0.5"
-                    or "0.012"'''
+                x-kubernetes-preserve-unknown-fields: true
+                maxItems: 0
+                maxProperties: 0
+                not:
+                  enum:
+                  - true
+                  - false
+                  - []
+                  - {}
+                minimum: 0
+                maximum: 1000000000000000
+                pattern: ^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$|$ use a number such as 0.5 or 0.012
               scaleDownGpuUtilizationThreshold:
                 description: Like `scaleDownUtilizationThreshold`, for machines with GPUs.
-                type: string
                 maxLength: 32
-                x-kubernetes-validations:
-                - rule: self.matches('^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$')
-                  message: 'not a decimal number: use a quoted number such as "0.5" or "0.012"'
-                  messageExpression: '''"'' + self + ''" is not a decimal number: use a quoted number such as "0.5"
-                    or "0.012"'''
+                x-kubernetes-preserve-unknown-fields: true
+                maxItems: 0
+                maxProperties: 0
+                not:
+                  enum:
+                  - true
+                  - false
+                  - []
+                  - {}
+                minimum: 0
+                maximum: 1000000000000000
+                pattern: ^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$|$ use a number such as 0.5 or 0.012
               scaleDownUnneededTime:
                 description: How long a machine must be unneeded before it is powered off.
                 x-kubernetes-int-or-string: true
@@ -381,6 +393,7 @@ spec:
                       so pods prefer other nodes.
                     type: boolean
                     default: true
+                nullable: true
               ups:
                 description: Power off the machines during a power cut, and bring them back when power returns.
                 type: object
@@ -481,6 +494,7 @@ spec:
                     maximum: 100
                 required:
                 - nut
+                nullable: true
               maintenance:
                 description: Boot machines that have been off for a long time, one at a time.
                 type: object
@@ -529,31 +543,31 @@ spec:
                         days:
                           description: Days on which the window starts, for example `mon-fri`. Empty means every
                             day.
-                          type: array
                           items:
                             type: string
                             maxLength: 316
-                          x-kubernetes-list-type: atomic
+                          x-kubernetes-preserve-unknown-fields: true
+                          maxLength: 316
                           maxItems: 7
                         from:
                           description: Start time (inclusive), for example `"22:30"`.
-                          type: string
                           maxLength: 16
+                          x-kubernetes-int-or-string: true
                         to:
                           description: End time (exclusive). Use `"24:00"` for midnight. A time before `from` is
                             on the next day.
-                          type: string
                           maxLength: 16
+                          x-kubernetes-int-or-string: true
                       required:
                       - from
                       - to
                     x-kubernetes-list-type: atomic
                     maxItems: 64
                   timezone:
-                    description: Time zone of the windows, for example `Europe/Berlin`.
+                    description: Time zone of the windows, for example `Europe/Berlin`. The default is UTC.
                     type: string
                     maxLength: 64
-                    default: UTC
+                nullable: true
               wakeForRollouts:
                 description: 'Boot machines whose kept Node would block the rollout of a DaemonSet, or has a pod
                   waiting on it.
@@ -580,18 +594,15 @@ spec:
                 type: object
                 properties:
                   capacity:
-                    description: 'Resources of the machine, for example `cpu: "16"`.'
+                    description: 'Resources of the machine, for example `cpu: 16`.'
                     type: object
                     additionalProperties:
-                      type: string
                       maxLength: 32
+                      x-kubernetes-int-or-string: true
                       minLength: 1
-                      x-kubernetes-validations:
-                      - rule: self.matches('^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$')
-                        message: 'not a quantity: use a number with an optional unit and no space, such as "16",
-                          "500m" or "32Gi"'
-                        messageExpression: '''"'' + self + ''" is not a quantity: use a number with an optional
-                          unit and no space, such as "16", "500m" or "32Gi"'''
+                      minimum: 0
+                      pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$|$
+                        use a number with an optional unit and no space, such as "16", "500m" or "32Gi"
                     maxProperties: 32
                     x-kubernetes-validations:
                     - rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
@@ -605,15 +616,12 @@ spec:
                       for pods that do not fit.
                     type: object
                     additionalProperties:
-                      type: string
                       maxLength: 32
+                      x-kubernetes-int-or-string: true
                       minLength: 1
-                      x-kubernetes-validations:
-                      - rule: self.matches('^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$')
-                        message: 'not a quantity: use a number with an optional unit and no space, such as "16",
-                          "500m" or "32Gi"'
-                        messageExpression: '''"'' + self + ''" is not a quantity: use a number with an optional
-                          unit and no space, such as "16", "500m" or "32Gi"'''
+                      minimum: 0
+                      pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$|$
+                        use a number with an optional unit and no space, such as "16", "500m" or "32Gi"
                     maxProperties: 32
                     x-kubernetes-validations:
                     - rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
@@ -721,14 +729,20 @@ spec:
                 properties:
                   pricePerKWh:
                     description: Price per kilowatt-hour. Requires `currency`. If omitted, no cost is shown.
-                    type: string
                     maxLength: 16
+                    x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 0
+                    maxProperties: 0
+                    not:
+                      enum:
+                      - true
+                      - false
+                      - []
+                      - {}
                     minLength: 1
-                    x-kubernetes-validations:
-                    - rule: self.matches('^[0-9]+([.][0-9]+)?$')
-                      message: 'not a rate: use a quoted decimal number, such as "0.012"'
-                      messageExpression: '''"'' + self + ''" is not a rate: use a quoted decimal number, such as
-                        "0.012"'''
+                    minimum: 0
+                    maximum: 999999
+                    pattern: ^[0-9]+([.][0-9]+)?$|$ use a number with a decimal point and no currency, such as 0.32
                   currency:
                     description: Currency of the price, for example `EUR`. Amounts are never converted.
                     type: string
@@ -750,10 +764,6 @@ spec:
                       messageExpression: '''"'' + self + ''" is not a time zone: use an IANA name such as Europe/Berlin,
                         or UTC'''
                     default: UTC
-                x-kubernetes-validations:
-                - rule: has(self.pricePerKWh) == has(self.currency)
-                  message: 'pricePerKWh and currency must be set together: set both, such as "0.32" and EUR, or
-                    neither'
               adoptRunningMachines:
                 description: Keep a machine on if it is already running when its slot is created. If false, it is
                   powered off.

@@ -263,6 +263,7 @@ spec:
                     maxItems: 32
                 required:
                 - ports
+                nullable: true
               dependsOn:
                 description: Slots in this namespace whose machines must be on while this one is, for example its
                   hypervisor.
@@ -691,8 +692,7 @@ spec:
                           mac:
                             description: MAC address of the machine's network card.
                             type: string
-                            maxLength: 17
-                            minLength: 17
+                            maxLength: 32
                             x-kubernetes-validations:
                             - rule: self.matches('^([0-9A-Fa-f]{2}[:-]){5}[0-9A-Fa-f]{2}$')
                               message: 'this is not a MAC address: use the form 52:54:00:12:34:56'
@@ -969,8 +969,7 @@ spec:
                           idleBelowWatts:
                             description: Remove power only after a working meter stays below this value. Required
                               unless `cutRunning` is set.
-                            type: integer
-                            format: int64
+                            type: number
                             minimum: 1
                             maximum: 1000
                           cutRunning:
@@ -1105,8 +1104,7 @@ spec:
                           idleBelowWatts:
                             description: Remove power only after a working meter stays below this value. Required
                               unless `cutRunning` is set.
-                            type: integer
-                            format: int64
+                            type: number
                             minimum: 1
                             maximum: 1000
                           cutRunning:
@@ -1305,8 +1303,7 @@ spec:
                           idleBelowWatts:
                             description: Remove power only after a working meter stays below this value. Required
                               unless `cutRunning` is set.
-                            type: integer
-                            format: int64
+                            type: number
                             minimum: 1
                             maximum: 1000
                           cutRunning:
@@ -1489,8 +1486,7 @@ spec:
                           idleBelowWatts:
                             description: Remove power only after a working meter stays below this value. Required
                               unless `cutRunning` is set.
-                            type: integer
-                            format: int64
+                            type: number
                             minimum: 1
                             maximum: 1000
                           cutRunning:
@@ -2255,8 +2251,7 @@ spec:
                         type: object
                         properties:
                           idleBelowWatts:
-                            type: integer
-                            format: int64
+                            type: number
                             minimum: 1
                             maximum: 1000
                           cutRunning:
@@ -2359,8 +2354,7 @@ spec:
                         type: object
                         properties:
                           idleBelowWatts:
-                            type: integer
-                            format: int64
+                            type: number
                             minimum: 1
                             maximum: 1000
                           cutRunning:
@@ -2578,8 +2572,7 @@ spec:
                         type: object
                         properties:
                           idleBelowWatts:
-                            type: integer
-                            format: int64
+                            type: number
                             minimum: 1
                             maximum: 1000
                           cutRunning:
@@ -2729,8 +2722,7 @@ spec:
                         type: object
                         properties:
                           idleBelowWatts:
-                            type: integer
-                            format: int64
+                            type: number
                             minimum: 1
                             maximum: 1000
                           cutRunning:
@@ -3197,8 +3189,7 @@ spec:
                               type: object
                               properties:
                                 idleBelowWatts:
-                                  type: integer
-                                  format: int64
+                                  type: number
                                   minimum: 1
                                   maximum: 1000
                                 cutRunning:
@@ -3304,8 +3295,7 @@ spec:
                               type: object
                               properties:
                                 idleBelowWatts:
-                                  type: integer
-                                  format: int64
+                                  type: number
                                   minimum: 1
                                   maximum: 1000
                                 cutRunning:
@@ -3517,8 +3507,7 @@ spec:
                               type: object
                               properties:
                                 idleBelowWatts:
-                                  type: integer
-                                  format: int64
+                                  type: number
                                   minimum: 1
                                   maximum: 1000
                                 cutRunning:
@@ -3668,8 +3657,7 @@ spec:
                               type: object
                               properties:
                                 idleBelowWatts:
-                                  type: integer
-                                  format: int64
+                                  type: number
                                   minimum: 1
                                   maximum: 1000
                                 cutRunning:
@@ -5535,6 +5523,7 @@ spec:
                     - rule: '!self.idleValues.exists(idle, self.inUseValues.exists(used, used.lowerAscii() == idle.lowerAscii()))'
                       message: 'inUseValues and idleValues have a value in common: remove it from one list'
                       fieldPath: .idleValues
+                nullable: true
                 x-kubernetes-validations:
                 - rule: '[has(self.ssh), has(self.http)].filter(one, one).size() == 1'
                   message: set exactly one of ssh, http
@@ -5544,23 +5533,37 @@ spec:
                 properties:
                   hourlyRate:
                     description: Hourly cost of the machine. The cheapest free machine is powered on first.
-                    type: string
                     maxLength: 32
-                    x-kubernetes-validations:
-                    - rule: self.matches('^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$')
-                      message: 'not a decimal number: use a quoted number such as "0.5" or "0.012"'
-                      messageExpression: '''"'' + self + ''" is not a decimal number: use a quoted number such as
-                        "0.5" or "0.012"'''
+                    x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 0
+                    maxProperties: 0
+                    not:
+                      enum:
+                      - true
+                      - false
+                      - []
+                      - {}
+                    minimum: 0
+                    maximum: 1000000000000000
+                    pattern: ^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$|$ use a number such as 0.5
+                      or 0.012
                     default: '0'
                   podRate:
                     description: Hourly cost of a pod on the machine.
-                    type: string
                     maxLength: 32
-                    x-kubernetes-validations:
-                    - rule: self.matches('^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$')
-                      message: 'not a decimal number: use a quoted number such as "0.5" or "0.012"'
-                      messageExpression: '''"'' + self + ''" is not a decimal number: use a quoted number such as
-                        "0.5" or "0.012"'''
+                    x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 0
+                    maxProperties: 0
+                    not:
+                      enum:
+                      - true
+                      - false
+                      - []
+                      - {}
+                    minimum: 0
+                    maximum: 1000000000000000
+                    pattern: ^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$|$ use a number such as 0.5
+                      or 0.012
                     default: '0'
               watts:
                 description: Estimated power consumption, for the energy report.
@@ -5568,24 +5571,21 @@ spec:
                 properties:
                   idle:
                     description: Watts when idle.
-                    type: integer
-                    format: int64
+                    type: number
                     minimum: 0
                     maximum: 100000
                   max:
                     description: Watts under full load.
-                    type: integer
-                    format: int64
+                    type: number
                     minimum: 0
                     maximum: 100000
                   standby:
                     description: Watts when powered off.
-                    type: integer
-                    format: int64
+                    type: number
                     minimum: 0
                     maximum: 100000
                 x-kubernetes-validations:
-                - rule: '!has(self.idle) || !has(self.max) || self.max == 0 || self.idle <= self.max'
+                - rule: '!has(self.idle) || !has(self.max) || self.max == 0.0 || self.idle <= self.max'
                   message: 'watts.idle is greater than watts.max: lower idle or raise max'
               circuit:
                 description: Electrical circuit of the machine. Limits simultaneous startups to reduce inrush current.
@@ -5962,6 +5962,26 @@ spec:
                       maxLength: 1024
                 x-kubernetes-list-type: atomic
                 maxItems: 32
+              obstacles:
+                description: What forbids power commands, such as a protected node. It is listed even if no command
+                  is due.
+                type: array
+                items:
+                  type: object
+                  properties:
+                    reason:
+                      description: The reason in CamelCase.
+                      type: string
+                      maxLength: 1024
+                    message:
+                      description: The explanation, usually with a fix.
+                      type: string
+                      maxLength: 1024
+                    blocksPowerOn:
+                      description: Whether the operator would not power the machine on either.
+                      type: boolean
+                x-kubernetes-list-type: atomic
+                maxItems: 32
               lastClaim:
                 description: Summary of the most recently finished claim.
                 type: object
@@ -6163,13 +6183,11 @@ spec:
                       watts:
                         description: Estimated power in this state, from the slot's `watts`. Absent if that is not
                           set.
-                        type: integer
-                        format: int64
+                        type: number
                         minimum: 0
                       savedWatts:
                         description: Power saved compared with `watts.idle`.
-                        type: integer
-                        format: int64
+                        type: number
                         minimum: 0
                       source:
                         description: How the interval will be accounted. Absent during startup until the Job has
@@ -6267,8 +6285,7 @@ spec:
                         maxLength: 64
                       watts:
                         description: Estimated power, from the slot's `watts`.
-                        type: integer
-                        format: int64
+                        type: number
                         minimum: 0
                       measuredJoules:
                         description: Difference between the meter totals at the start and end. Absent unless both

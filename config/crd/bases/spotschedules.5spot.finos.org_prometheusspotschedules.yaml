@@ -64,28 +64,37 @@ spec:
                 - Above
                 - Below
               threshold:
-                description: The value to compare with, for example `"0.15"`.
-                type: string
+                description: The value to compare with, for example `0.15`.
                 maxLength: 32
+                x-kubernetes-preserve-unknown-fields: true
+                maxItems: 0
+                maxProperties: 0
+                not:
+                  enum:
+                  - true
+                  - false
+                  - []
+                  - {}
                 minLength: 1
-                x-kubernetes-validations:
-                - rule: self.matches('^-?[0-9]+([.][0-9]+)?$')
-                  message: 'not a number: use a quoted decimal number, such as "0.15" or "-20"'
-                  messageExpression: '''"'' + self + ''" is not a number: use a quoted decimal number, such as "0.15"
-                    or "-20"'''
+                minimum: -1000000000000000
+                maximum: 1000000000000000
+                pattern: ^-?[0-9]+([.][0-9]+)?$|$ use a number such as 0.15 or -20
               hysteresis:
                 description: Once active, stay active until the value is this far on the other side of the threshold.
-                type: string
                 maxLength: 32
+                x-kubernetes-preserve-unknown-fields: true
+                maxItems: 0
+                maxProperties: 0
+                not:
+                  enum:
+                  - true
+                  - false
+                  - []
+                  - {}
                 minLength: 1
-                x-kubernetes-validations:
-                - rule: self.matches('^-?[0-9]+([.][0-9]+)?$')
-                  message: 'not a number: use a quoted decimal number, such as "0.15" or "-20"'
-                  messageExpression: '''"'' + self + ''" is not a number: use a quoted decimal number, such as "0.15"
-                    or "-20"'''
-                - rule: '!self.startsWith(''-'')'
-                  message: 'must not be negative: remove the minus sign'
-                  messageExpression: '''"'' + self + ''" must not be negative: remove the minus sign'''
+                minimum: 0
+                maximum: 1000000000000000
+                pattern: ^[0-9]+([.][0-9]+)?$|$ use a number without a sign, such as 0.02
                 default: '0'
               minOnTime:
                 description: Stay active for at least this long.

@@ -42,20 +42,20 @@ spec:
               daysOfWeek:
                 description: Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated
                   by commas.
-                type: array
                 items:
-                  type: string
                   maxLength: 1024
-                x-kubernetes-list-type: atomic
+                  x-kubernetes-int-or-string: true
+                x-kubernetes-preserve-unknown-fields: true
+                maxLength: 1024
                 maxItems: 256
               hoursOfDay:
                 description: Whole hours such as `9`, or inclusive ranges such as `9-17`. An entry can list several,
                   separated by commas.
-                type: array
                 items:
-                  type: string
                   maxLength: 1024
-                x-kubernetes-list-type: atomic
+                  x-kubernetes-int-or-string: true
+                x-kubernetes-preserve-unknown-fields: true
+                maxLength: 1024
                 maxItems: 256
               windows:
                 description: Time ranges with minute precision, in addition to `hoursOfDay`.
@@ -65,21 +65,21 @@ spec:
                   properties:
                     days:
                       description: Days on which the window starts, for example `mon-fri`. Empty means every day.
-                      type: array
                       items:
                         type: string
                         maxLength: 316
-                      x-kubernetes-list-type: atomic
+                      x-kubernetes-preserve-unknown-fields: true
+                      maxLength: 316
                       maxItems: 7
                     from:
                       description: Start time (inclusive), for example `"22:30"`.
-                      type: string
                       maxLength: 16
+                      x-kubernetes-int-or-string: true
                     to:
                       description: End time (exclusive). Use `"24:00"` for midnight. A time before `from` is on
                         the next day.
-                      type: string
                       maxLength: 16
+                      x-kubernetes-int-or-string: true
                   required:
                   - from
                   - to
@@ -109,10 +109,9 @@ spec:
                 x-kubernetes-list-type: atomic
                 maxItems: 512
               timezone:
-                description: Time zone of the schedule, for example `Europe/Berlin`.
+                description: Time zone of the schedule, for example `Europe/Berlin`. The default is UTC.
                 type: string
                 maxLength: 64
-                default: UTC
               enabled:
                 description: If false, `status.active` is false, so the machines that follow this schedule provider
                   are removed.

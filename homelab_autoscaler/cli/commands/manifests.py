@@ -6,7 +6,6 @@ Two of them print something else: `teardown` a shell script, and `startup-taints
 from typing import TYPE_CHECKING, Annotated
 
 import typer
-from pydantic import ValidationError
 
 from homelab_api import names
 from homelab_api.core import CoreNode
@@ -15,7 +14,7 @@ from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.app import App
 from homelab_autoscaler.cli.connection import ContextOption, KubeconfigOption, NamespaceOption, connected
 from homelab_autoscaler.cli.errors import CommandError, UsageError
-from homelab_autoscaler.cli.yaml_files import as_yaml, read_documents
+from homelab_autoscaler.cli.yaml_files import as_yaml, parse_object, read_documents
 from homelab_autoscaler.install.agent import IMAGE, agent_objects, agent_teardown_script
 from homelab_autoscaler.install.lookup import find_operator_nodes
 from homelab_autoscaler.install.migrate import find_mounted_objects, find_skip_reason, is_pool_object, migrate_object
@@ -285,13 +284,5 @@ def startup_taints(
 
 def _read_groups(files: Iterable[str]) -> Iterator[Group]:
     for location, document in read_documents(files):
-        if document.get("apiVersion") != Group.resource.api_version or document.get("kind") != Group.resource.kind:
-            continue
-        try:
-            yield Group.from_json(document)
-        except ValidationError as error:
-            problems = []
-            for detail in error.errors():
-                field_path = ".".join(map(str, detail["loc"]))
-                problems.append(f"{field_path}: {detail['msg']}")
-            raise UsageError(f"{location}: {'; '.join(problems)}") from error
+        if document.get("apiVersion") == Group.resource.api_version and document.get("kind") == Group.resource.kind:
+            yield parse_object(Group, location, document)

@@ -46,6 +46,7 @@ from homelab_autoscaler.views.snapshot import (
     read_pool_snapshot,
     read_remaining_objects,
 )
+from homelab_autoscaler.views.spec_notes import spec_notes
 from homelab_autoscaler.views.text import sentence
 from homelab_autoscaler.views.ups import ups_report
 
@@ -135,6 +136,8 @@ def _warn_about_operator(cluster: Cluster, snapshot: PoolSnapshot, namespaces: l
     for name in namespaces:
         slots = [slot for slot in snapshot.slots if slot.namespace == name]
         warn(unreconciled_slots_warning(cluster.client, slots, name))
+        for note in spec_notes(snapshot.groups, snapshot.slots, snapshot.schedules):
+            warn(note)
 
 
 def _find_machine_or_pool(cluster: Cluster, name: str) -> Node | Group:

@@ -8,11 +8,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, override
 
 import typer
-import yaml
 from pydantic import JsonValue, TypeAdapter, ValidationError
 
 from homelab_api.addresses import invalid_addresses
 from homelab_api.driver_catalog import DRIVERS
+from homelab_api.schema import Number
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.install.power_method import (
     ACTIVITY_CHECK,
@@ -22,6 +22,7 @@ from homelab_autoscaler.install.power_method import (
     find_driver,
 )
 from homelab_autoscaler.power.ssh_commands import SUDO
+from homelab_autoscaler.util import yaml_text
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable
@@ -34,6 +35,7 @@ PUBLIC_SECRET_KEYS: Final = frozenset({"username", "tokenId"})
 _OPERATIONS: Final = ("startup", "shutdown")
 _TYPES: Final[dict[str, tuple[Any, str]]] = {
     "integer": (int, "a whole number"),
+    "number": (Number, "a number, such as 2.5"),
     "boolean": (bool, "true or false"),
     "object": (
         dict[str, JsonValue],
@@ -112,10 +114,10 @@ def convert(driver: str, name: str, text: str) -> Any:
         return text.split(",")
     python_type, expected = _TYPES.get(kind, (str, "text"))
     try:
-        # The objects hold only text. This loader does not turn ON into a boolean, or 1 into a number.
-        value = yaml.load(text, yaml.BaseLoader) if kind == "object" else text  # noqa: S506 - it builds no objects
-        return TypeAdapter(python_type).validate_python(value)
-    except ValidationError, yaml.YAMLError:
+        value = yaml_text.load(text.encode()) if kind == "object" else text
+        adapter = TypeAdapter(python_type)
+        return adapter.dump_python(adapter.validate_python(value), mode="json")
+    except ValidationError, yaml_text.YamlError:
         raise UsageError(f'{driver}.{name} is "{text}", but must be {expected}') from None
 
 
@@ -135,8 +137,9 @@ def read_secret_file(path: str, what: str) -> str:
     """Return the content of a file, or of stdin for "-". Errors omit the path, which could be a mistyped password."""
     expanded = os.path.expanduser(path)  # noqa: PTH111 - Path.expanduser raises RuntimeError for a mistyped user
     try:
-        return sys.stdin.read() if path == "-" else Path(expanded).read_text(encoding="utf-8")
-    except (OSError, UnicodeDecodeError) as error:
+        data = sys.stdin.buffer.read() if path == "-" else yaml_text.read_file(Path(expanded))
+        return yaml_text.decode(data).replace("\r\n", "\n")  # It can be a talosconfig.
+    except (OSError, yaml_text.YamlError) as error:
         reason = error.strerror if isinstance(error, OSError) else "not a text file"
         raise UsageError(
             f"cannot read the file for {what}: {reason}. Give the path of a file with the value."

@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import Group, Node
-from homelab_autoscaler.cli.init.ownership import LAST_APPLIED
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.util.last_applied import LAST_APPLIED
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -11,13 +11,15 @@ from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.cli.init.changes import Change
 from homelab_autoscaler.cli.init.machine import index_slots
-from homelab_autoscaler.cli.init.ownership import last_applied, patch_from_file
+from homelab_autoscaler.cli.init.ownership import patch_from_file
 from homelab_autoscaler.cli.init.pool_file import PoolFile
 from homelab_autoscaler.cli.init.samples import is_sample, use_case_settings
 from homelab_autoscaler.cli.yaml_files import as_yaml, nest, parse_document, with_field
 from homelab_autoscaler.install.pool import slot_with_spec
 from homelab_autoscaler.slot.freeze import find_active_freeze
+from homelab_autoscaler.util.last_applied import last_applied
 from homelab_autoscaler.util.mappings import merge
+from homelab_autoscaler.views.spec_notes import spec_notes
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
@@ -94,6 +96,11 @@ class Definitions:
             self._installation.check_field_names(Group, groups[name])
         for slot in filter(self.is_in_file, slots):
             self._installation.check_field_names(Node, bodies[slot.name])
+
+    def warnings(self, slots: Sequence[Node]) -> list[str]:
+        """Return how the values that are easy to get wrong in the slots, their pools and the file are understood."""
+        groups = filter(None, map(self.group, sorted({slot.group for slot in slots})))
+        return [*self.file.notes, *spec_notes(groups, slots)]
 
     def add_group(self, body: JsonObject) -> None:
         """Add a Group to the file."""

@@ -35,7 +35,7 @@ class _Candidate:
     """A node that could be added to a pool, and the sentences that explain what would keep it on."""
 
     slot: Node
-    watts: int
+    watts: float
     reasons: Sequence[str]
 
     @property
@@ -43,7 +43,7 @@ class _Candidate:
         return max(self.watts - _STANDBY_WATTS, 0) * _OFF_HOURS_PER_DAY * 365 / 1000
 
 
-def describe_savings(cluster: Cluster, selected: Sequence[str], watts: Mapping[str, int]) -> Iterator[str]:
+def describe_savings(cluster: Cluster, selected: Sequence[str], watts: Mapping[str, float]) -> Iterator[str]:
     """Yield the lines of the report for the selected nodes, or for all nodes.
 
     Args:
@@ -102,7 +102,7 @@ def _why_excluded(view: ClusterView, node: CoreNode, operator_nodes: Collection[
 
 
 def _assess(
-    view: ClusterView, nodes: Sequence[CoreNode], watts: Mapping[str, int], now: datetime
+    view: ClusterView, nodes: Sequence[CoreNode], watts: Mapping[str, float], now: datetime
 ) -> dict[str, _Candidate]:
     """Let the nodes sleep one after the other, the most costly first, so that no free room is counted twice."""
     group = Group.from_json(group_manifest(_POOL, _POOL, nodes, WakeFor.ALL))

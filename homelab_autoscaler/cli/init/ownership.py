@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.runtime import JsonPatch, PatchTestError
 from homelab_autoscaler.slot.requests import StoredRequests
+from homelab_autoscaler.util.last_applied import LAST_APPLIED, last_applied
 from homelab_autoscaler.util.mappings import merge
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject, KubeObject
     from homelab_autoscaler.cli.init.installation import Installation
 
-LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
 _TOOL_BY_KEY: Final = {
     "kustomize.toolkit.fluxcd.io/name": "Flux",
     "helm.toolkit.fluxcd.io/name": "Flux",
@@ -52,14 +52,6 @@ def create_from_file(installation: Installation, kind: type[KubeObject], body: J
         ]
         with suppress(PatchTestError):  # The operator has already changed it.
             installation.client.patch(Node, metadata["name"], namespace, JsonPatch(operations))
-
-
-def last_applied(obj: KubeObject) -> JsonObject:
-    """Return the manifest that kubectl or `init` has last applied to the object, or {}."""
-    with suppress(ValueError):
-        if isinstance(body := json.loads(obj.metadata.annotations.get(LAST_APPLIED, "")), dict):
-            return body
-    return {}
 
 
 def patch_from_file(obj: KubeObject, body: JsonObject) -> JsonObject:

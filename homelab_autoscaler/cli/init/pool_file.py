@@ -5,11 +5,18 @@ import shutil
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
-from pydantic import ValidationError
-
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.errors import CommandError, UsageError
-from homelab_autoscaler.cli.yaml_files import as_yaml, nest, parse_document, read_documents, set_field, split_documents
+from homelab_autoscaler.cli.yaml_files import (
+    as_yaml,
+    nest,
+    parse_document,
+    parse_object,
+    read_documents,
+    set_field,
+    split_documents,
+)
+from homelab_autoscaler.util import yaml_text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -23,6 +30,9 @@ _KINDS: Final[dict[str, type[Group | Node]]] = {Group.resource.kind: Group, Node
 class PoolFile:
     """The Groups and slots that a file has for the pools' namespace. Edits stay in memory until `save`.
 
+    Attributes:
+        notes: A line for each value that kubectl would need with other quotes.
+
     Raises:
         UsageError: The file exists, but has other objects or invalid ones.
     """
@@ -30,15 +40,13 @@ class PoolFile:
     def __init__(self, path: Path, namespace: str) -> None:
         self.path = path
         self._namespace = namespace
-        for location, body in read_documents([str(path)] if path.exists() else []):
+        self.notes: list[str] = []
+        for location, body in read_documents([str(path)] if path.exists() else [], self.notes):
             kind = _KINDS.get(body.get("kind", ""))
             if kind is None or body.get("apiVersion") != kind.resource.api_version:
                 raise UsageError(f"{location} is not a Group or a slot. Choose another file with --file.")
-            try:
-                if not kind.from_json(body).name:
-                    raise UsageError(f"{location} has no metadata.name. Add one, or choose another --file.")
-            except ValidationError as error:
-                raise UsageError(f"{location} is invalid. Fix it, or choose another --file: {error}") from error
+            if not parse_object(kind, location, body).name:
+                raise UsageError(f"{location} has no metadata.name. Add one, or choose another --file.")
         self._saved = self._read()
         self._documents = split_documents(self._saved)
         groups = [body for text in self._documents for body in parse_document(text) if body["kind"] == "Group"]
@@ -93,7 +101,7 @@ class PoolFile:
             raise UsageError(f"cannot write {self.path}. Check its directory, or choose another path with --file.")
 
     def save(self) -> None:
-        """Write the file. Raises CommandError."""
+        """Write the file in UTF-8. Raises CommandError."""
         self.check_writable()
         text = "".join(self._documents)
         try:
@@ -105,7 +113,10 @@ class PoolFile:
         self._saved = text
 
     def _read(self) -> str:
-        return self.path.read_bytes().decode() if self.path.exists() else ""
+        try:
+            return yaml_text.decode(yaml_text.read_file(self.path)) if self.path.exists() else ""
+        except yaml_text.YamlError as error:
+            raise UsageError(f"cannot read {self.path}: {error}.") from error
 
     def _index(self, name: str) -> int:
         return next(index for index, text in enumerate(self._documents) if name in self._parse(text, Node))

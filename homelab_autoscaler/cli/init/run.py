@@ -81,7 +81,7 @@ class InitOptions:
     apply: bool | None = None
     activity_check: bool | None = None
     print_secrets: bool = False
-    watts: Mapping[str, int] = field(default_factory=dict)
+    watts: Mapping[str, float] = field(default_factory=dict)
     wake_ports: tuple[int, ...] | None = None
 
     @property
@@ -95,7 +95,7 @@ class InitOptions:
             flags.append(f"--wake-ports={format_ports(self.wake_ports)}")
         return flags
 
-    def watts_of(self, machine: str) -> int | None:
+    def watts_of(self, machine: str) -> float | None:
         """Return the value of `--watts` for a machine."""
         return self.watts.get(machine) or self.watts.get("")
 
@@ -150,6 +150,8 @@ class Init:
         unapplied = [slot for slot in slots if slot.name not in definitions.applied]
         self._check_adoption(unapplied)
         definitions.validate(slots)
+        for note in definitions.warnings(slots):
+            terminal.print(f"Warning: {note}")
         changes = definitions.changes(slots)
         to_prepare = [slot for slot in slots if not self._is_only_moved(slot)]
         hosts = find_hosts(self._session, to_prepare)

@@ -17,7 +17,7 @@ _STANDALONE_WATTS: Final = 40
 _GPU_RESOURCES: Final = ("nvidia.com/gpu", "amd.com/gpu")
 
 
-def parse_watts_flags(values: Iterable[str]) -> dict[str, int]:
+def parse_watts_flags(values: Iterable[str]) -> dict[str, float]:
     """Return the values of `--watts` by node name, where "" means all nodes. Raises UsageError."""
     parts = (text.replace("=", ":").rpartition(":") for text in values)
     try:
@@ -32,11 +32,11 @@ def check_watts_names(watts: Iterable[str], machines: Sequence[str]) -> None:
         raise UsageError(f'--watts: "{name}" is not a selected node. Use one of {", ".join(machines)}.')
 
 
-def _parse_watts(text: str) -> int:
-    match = re.fullmatch(r"([1-9][0-9]{0,4}) ?[wW]?", text)
+def _parse_watts(text: str) -> float:
+    match = re.fullmatch(r"([1-9][0-9]{0,4})([.][0-9]{1,2})? ?[wW]?", text)
     if match is None:
-        raise UsageError(f'"{text}" is invalid. Use a whole number of watts from 1 to 99999, such as 45.')
-    return int(match[1])
+        raise UsageError(f'"{text}" is invalid. Use a number of watts from 1 to 99999, such as 45 or 6.5.')
+    return float(match[1] + match[2]) if match[2] else int(match[1])
 
 
 def estimate_watts(node: CoreNode) -> int:
@@ -48,7 +48,7 @@ def estimate_watts(node: CoreNode) -> int:
     return round(base + per_cpu * float(resources.get("cpu", 4)) + gpu)
 
 
-def ask_watts(terminal: Terminal, node: CoreNode | None) -> int:
+def ask_watts(terminal: Terminal, node: CoreNode | None) -> float:
     """Return the user's answer, or the estimate if there is no terminal."""
     estimate = estimate_watts(node) if node else _STANDALONE_WATTS
     if terminal.is_interactive:

@@ -10,13 +10,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlsplit
 
-from pydantic import ValidationError
-
 from homelab_api import names
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.errors import UsageError
-from homelab_autoscaler.cli.yaml_files import read_documents
+from homelab_autoscaler.cli.yaml_files import parse_object, read_documents
 from homelab_autoscaler.lifecycle.jobs.command import check_request, driver_steps
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.slot.allowed_probes import AllowedProbes
@@ -61,12 +59,7 @@ class ExampleFiles:
 
     def _parse[T: KubeObject](self, kind: type[T]) -> list[T]:
         self.find(kind.resource.kind)
-        try:
-            return [kind.from_json(body) for body in self.find_all(kind.resource.kind)]
-        except ValidationError as error:
-            first = error.errors()[0]
-            field = ".".join(map(str, first["loc"]))
-            raise UsageError(f'{self.directory}: {field}: "{first["input"]}" is invalid: {first["msg"]}') from error
+        return [parse_object(kind, str(self.directory), body) for body in self.find_all(kind.resource.kind)]
 
     def find_all(self, kind: str) -> list[JsonObject]:
         """Return the manifests of a kind."""

@@ -100,8 +100,22 @@ INVALID_CASES = [
     (GROUPS, "w1", {"maintenance": {"afterOff": "24001h"}}, "spec.maintenance.afterOff", '"24001h"', "at most 1000d"),
     (GROUPS, "w1", {"maintenance": {"afterOff": "0d"}}, "spec.maintenance.afterOff", '"0d"', "greater than zero"),
     (GROUPS, "w1", {"maxNodeProvisionTime": "0s"}, "spec.maxNodeProvisionTime", '"0s"', "greater than zero"),
-    (GROUPS, "w1", {"scaleDownUtilizationThreshold": "50%"}, "spec.scaleDownUtilizationThreshold", '"50%"', '"0.5"'),
-    (GROUPS, "w1", {"scaleDownUtilizationThreshold": 0.5}, "spec.scaleDownUtilizationThreshold", "number", "string"),
+    (
+        GROUPS,
+        "w1",
+        {"scaleDownUtilizationThreshold": "50%"},
+        "spec.scaleDownUtilizationThreshold",
+        '"50%"',
+        "such as 0.5",
+    ),
+    (
+        GROUPS,
+        "w1",
+        {"scaleDownUtilizationThreshold": -0.5},
+        "spec.scaleDownUtilizationThreshold",
+        "-0.5",
+        "greater than",
+    ),
     (GROUPS, "w1", {"minSize": -1}, "spec.minSize", "-1", "greater than or equal to 0"),
     (GROUPS, "w1", {"minSize": 3, "maxSize": 2}, "spec.minSize", "maxSize", "raise maxSize"),
     (
@@ -205,7 +219,7 @@ INVALID_CASES = [
         '"BMC HOST"',
         "use letters",
     ),
-    (NODES, "w1", {"pricing": {"hourlyRate": "cheap"}}, "spec.pricing.hourlyRate", '"cheap"', '"0.012"'),
+    (NODES, "w1", {"pricing": {"hourlyRate": "cheap"}}, "spec.pricing.hourlyRate", '"cheap"', "0.012"),
     (NODES, "w1", {"watts": {"idle": 90, "max": 60}}, "spec.watts", "watts.idle", "lower idle or raise max"),
     (NODES, "w1", {"circuit": {"name": "Garage 1"}}, "spec.circuit.name", '"Garage 1"', "lower-case"),
     (NODES, "w1", {"circuit": {"name": "g", "maxBooting": 0}}, "spec.circuit.maxBooting", "0", "greater than or equal"),
@@ -241,7 +255,7 @@ INVALID_CASES = [
     (SCHEDULES, "s", {"clusterName": "home"}, "spec", "for Cluster API", "remove them, or remove slotRef"),
     (SCHEDULES, "s", {"mode": "always"}, "spec.mode", '"always"', '"Always"'),
     (SCHEDULES, "s", {"schedule": {"windows": [{"from": "9:00"}]}}, "spec.schedule.windows[0].to", "Req", "Required"),
-    (SCHEDULES, "s", {"schedule": {"hoursOfDay": [9]}}, "spec.schedule.hoursOfDay[0]", "integer", "string"),
+    (SCHEDULES, "s", {"schedule": {"hoursOfDay": [9.5]}}, "spec.schedule.hoursOfDay[0]", "number", "string"),
     (SCHEDULES, "s", {"killIfCommands": [""]}, "spec.killIfCommands[0]", '""', "at least 1"),
 ]
 

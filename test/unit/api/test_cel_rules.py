@@ -34,7 +34,7 @@ def violations(rules, value):
     ]
 
 
-QUANTITY, DECIMAL, RATE = map(rules_of, (schema.Quantity, schema.DecimalOrEmpty, schema.Rate))
+QUANTITY, RATE = map(rules_of, (schema.Quantity, schema.Rate))
 DURATION = [schema.DURATION_RULE]
 GROUP_NAME = rules_of(schema.GroupName)
 KEY, VALUE, LABEL, SUBDOMAIN = map(rules_of, (schema.LabelKey, schema.LabelValue, schema.DnsLabel, schema.DnsSubdomain))
@@ -47,7 +47,6 @@ SLOT_NAME = rules_of_field(SlotRef, "name")
     ("rules", "admitted"),
     [
         (QUANTITY, ["16", "500m", "32Gi", "1.5", ".5", "1e3", "2E6", "0", "1k"]),
-        (DECIMAL, ["0", "0.5", "1.0", "70", ".5", "5e-1", ""]),
         (RATE, ["0", "0.012", "12"]),
         (DURATION, ["10s", "12m10s", "1h", "1.5h", "100ms", "0s"]),
         (KEY, ["gpu", "example.com/gpu", "node.cilium.io/agent-not-ready", f"{'a.' * 126}b/k"]),
@@ -70,7 +69,6 @@ def test_valid_values_are_accepted(rules, admitted):
     ("rules", "refused", "fix"),
     [
         (QUANTITY, ["16 cores", "", "-1", "1Gib", "two", "1 Gi", "1e", "."], '"500m" or "32Gi"'),
-        (DECIMAL, ["-0.1", "50%", ".", "NaN", "0,5"], 'such as "0.5"'),
         (RATE, ["cheap", "-1", "1,5", ""], 'such as "0.012"'),
         (DURATION, ["10", 10, "ten", "10 s", "-5m", "s", "", "5w"], "such as 90s, 1h30m or 14d"),
         (KEY, ["bad key", "/x", "x/", "", "a/b/c", "a..b/c", "-a/c", f"{'a.' * 127}b/k"], "DOMAIN/NAME"),

@@ -34,6 +34,14 @@ NULLABLE_FIELDS = {
     )
 }
 """Fields that are nullable for compatibility with finos/5-spot. See test_five_spot_schema.py."""
+FEATURE_KEYS = {
+    "Group.spec.wakeOnDemand",
+    "Group.spec.maintenance",
+    "Group.spec.ups",
+    "Node.spec.activityCheck",
+    "Node.spec.wakeOnConnection",
+}
+"""Fields that are nullable, so that the webhook can warn about an empty key."""
 
 
 def load_script(name):
@@ -115,7 +123,7 @@ def test_every_string_list_and_map_is_bounded():
             "string": {"maxLength", "enum"},
             "array": {"maxItems"},
         }.get(node.get("type"), set())
-        if node.get("x-kubernetes-int-or-string"):
+        if "type" not in node:
             bounded = {"maxLength"}
         if "additionalProperties" in node:
             bounded = {"maxProperties"}
@@ -124,15 +132,19 @@ def test_every_string_list_and_map_is_bounded():
 
 def test_every_duration_has_a_maximum():
     for path, node in all_schemas():
-        if node.get("x-kubernetes-int-or-string") and path != "Node.spec.nodeCapacity[*]":
+        if any("is not a duration" in str(rule) for rule in node.get("x-kubernetes-validations", ())):
             assert any(".getSeconds() <= " in rule["rule"] for rule in node["x-kubernetes-validations"]), path
 
 
 def test_every_schema_is_structural():
     for path, node in all_schemas():
-        assert ("type" in node) != bool(node.get("x-kubernetes-int-or-string")), path
-        assert not {"$ref", "allOf", "anyOf", "oneOf", "not"} & node.keys(), path
-        assert "nullable" not in node or path in NULLABLE_FIELDS, path
+        if node.get("x-kubernetes-preserve-unknown-fields") and "type" not in node:
+            assert "x-kubernetes-validations" not in node, path
+        else:
+            assert ("type" in node) != bool(node.get("x-kubernetes-int-or-string")), path
+        assert not {"$ref", "allOf", "anyOf", "oneOf"} & node.keys(), path
+        assert node.get("not", {}).keys() <= {"enum"}, path
+        assert "nullable" not in node or path in NULLABLE_FIELDS | FEATURE_KEYS, path
 
 
 def test_every_list_has_list_type_and_required_map_keys():

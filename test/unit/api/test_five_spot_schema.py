@@ -7,6 +7,7 @@ limit, it lists the least that we promise.
 import pytest
 
 from homelab_api.crd import definitions
+from homelab_api.fivespot.v1beta1 import Schedule
 
 TEXT = {"type": "string", "maxLength": 1024}
 LIST = {"type": "array", "maxItems": 256}
@@ -72,7 +73,6 @@ DEFAULTS = {
     "kata.namespace": "5spot-system",
     "kata.key": "kata-containers.toml",
     "kata.restartService": "k0sworker.service",
-    "schedule.timezone": "UTC",
     "schedule.enabled": True,
     "priority": 50,
     "gracefulShutdownTimeout": "5m",
@@ -112,6 +112,8 @@ def stricter_keywords(ours, theirs):
                 rejects = value != theirs["type"]
             case "minLength" | "minimum" | "minItems" | "minProperties":
                 rejects = value > theirs.get(keyword, -1)
+            case "maxLength" if theirs["type"] == "array":
+                rejects = False  # It applies only to a single item without brackets.
             case "maxLength" | "maximum" | "maxItems" | "maxProperties":
                 rejects = value < theirs.get(keyword, float("inf"))
             case "required":
@@ -120,6 +122,8 @@ def stricter_keywords(ours, theirs):
                 rejects = not theirs.get("enum", {"anything"}) <= set(value)
             case "x-kubernetes-list-type":
                 rejects = value != "atomic"  # Lists are atomic by default.
+            case "x-kubernetes-int-or-string":
+                rejects = theirs["type"] not in {"integer", "string"}
             case "nullable" | "x-kubernetes-preserve-unknown-fields":
                 rejects = False
             case _:
@@ -150,6 +154,7 @@ def test_defaults_match_upstream():
     assert {
         path: node["default"] for path, node in OUR_SCHEMAS.items() if "default" in node and path in ACCEPTED
     } == DEFAULTS
+    assert Schedule().timezone == "UTC"  # The operator applies this default, so that it can report its use.
 
 
 @pytest.mark.parametrize(

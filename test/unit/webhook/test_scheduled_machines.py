@@ -8,7 +8,7 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_autoscaler.runtime.webhook import AdmissionRequest
 from homelab_autoscaler.webhook.scheduled_machines import ScheduledMachineValidator
 
-OFFICE = {"daysOfWeek": ["mon-fri"], "hoursOfDay": ["9-17"]}
+OFFICE = {"daysOfWeek": ["mon-fri"], "hoursOfDay": ["9-17"], "timezone": "UTC"}
 SLOT_SPEC = {"slotRef": {"name": "worker-01"}, "schedule": OFFICE}
 CLUSTER_API_SPEC = {
     "schedule": OFFICE,
@@ -49,7 +49,7 @@ def review(make, body, old=None, *, others=(), slot=True, subresource=""):
     ("spec", "field", "value", "fix"),
     [
         (spec_with_schedule(timezone="berlin"), "spec.schedule.timezone", '"berlin"', 'use "Europe/Berlin"'),
-        (spec_with_schedule(daysOfWeek=["Monday"]), "spec.schedule.daysOfWeek[0]", '"Monday"', 'use "mon"'),
+        (spec_with_schedule(daysOfWeek=["Funday"]), "spec.schedule.daysOfWeek[0]", '"Funday"', "such as mon"),
         (
             spec_with_schedule(hoursOfDay=["9-17:30"]),
             "spec.schedule.hoursOfDay[0]",
@@ -128,9 +128,9 @@ def test_update_is_denied_only_for_new_errors(make):
 
 
 def test_existing_error_at_new_list_index_is_not_new(make):
-    stored = machine(spec_with_schedule(daysOfWeek=["mon", "Sunday"]))
-    assert review(make, machine(spec_with_schedule(daysOfWeek=["Sunday"])), stored).allowed
-    twice = review(make, machine(spec_with_schedule(daysOfWeek=["Sunday", "Sunday"])), stored)
+    stored = machine(spec_with_schedule(daysOfWeek=["mon", "Funday"]))
+    assert review(make, machine(spec_with_schedule(daysOfWeek=["Funday"])), stored).allowed
+    twice = review(make, machine(spec_with_schedule(daysOfWeek=["Funday", "Funday"])), stored)
     assert [cause.path for cause in twice.causes] == ["spec.schedule.daysOfWeek[1]"]
 
 

@@ -15,7 +15,7 @@ def review(spec, old=None):
 
 
 def test_every_invalid_field_is_rejected_with_its_own_path():
-    spec = {"daysOfWeek": ["Monday"], "hoursOfDay": ["24"], "windows": [{"from": "9", "to": "10:00"}]}
+    spec = {"daysOfWeek": ["Funday"], "hoursOfDay": ["24"], "windows": [{"from": "9", "to": "10:00"}]}
     decision = review(spec)
     assert not decision.allowed
     fields = [cause.path for cause in decision.causes]
@@ -28,7 +28,7 @@ def test_stored_invalid_schedule_can_be_disabled_but_gets_no_new_error():
     assert not review({"timezone": "Venus"}, old).allowed
 
 
-@pytest.mark.parametrize("spec", [{}, {"daysOfWeek": ["mon"]}, {"hoursOfDay": ["9"]}])
+@pytest.mark.parametrize("spec", [{}, {"daysOfWeek": ["mon"]}, {"hoursOfDay": ["9"], "timezone": "UTC"}])
 def test_empty_lists_are_accepted_with_a_warning(spec):
     decision = review(spec)
     assert decision.allowed

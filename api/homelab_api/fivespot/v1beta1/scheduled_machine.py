@@ -1,6 +1,6 @@
 """ScheduledMachine: a machine that joins the cluster when its schedule window opens and leaves when it closes.
 
-The kind comes from finos/5-spot, and its fields keep their names, types and defaults. The schema adds size limits. The
+The kind comes from finos/5-spot, and its fields keep their names and meanings. The schema adds size limits. The
 webhook and the controller do the remaining validation, and an invalid object can always be disabled, deleted and
 finalized. See docs/design/schedules.md, and docs/integrations/migrate-from-5-spot.md for the differences.
 """
@@ -14,13 +14,16 @@ from homelab_api.fivespot.v1beta1.enums import EnabledField, MachinePhase, Mode
 from homelab_api.meta import Conditions, JsonObject, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
 from homelab_api.schema import (
+    ONE_OR_MORE,
     AnyObject,
     Bounds,
     CelRule,
     DnsSubdomain,
     ExplicitDefault,
+    IntOrText,
     KindName,
     ListType,
+    NoDefault,
     Nullable,
     OneOf,
 )
@@ -59,7 +62,7 @@ MAX_ENTRIES: Final = 256
 _MAX_ANNOTATION_LENGTH: Final = 256 * 1024
 
 ShortString = Annotated[str, Bounds(max_length=316)]
-_Ranges = Annotated[list[str], ListType("atomic"), Bounds(max_items=MAX_ENTRIES)]
+_Ranges = Annotated[list[IntOrText], *ONE_OR_MORE, Bounds(max_items=MAX_ENTRIES)]
 _AnnotationValue = Annotated[str, Bounds(max_length=_MAX_ANNOTATION_LENGTH)]
 
 
@@ -81,12 +84,9 @@ _REFERENCE_IS_COMPLETE: Final = CelRule(
 )
 _REFERENCE_EXCLUDES_WINDOWS: Final = CelRule(
     "!has(self.kind) || "
-    + " && ".join(
-        f"(!has(self.{field}) || size(self.{field}) == 0)"
-        for field in ("daysOfWeek", "hoursOfDay", "windows", "exceptions")
-    ),
-    "daysOfWeek, hoursOfDay, windows and exceptions cannot be combined with a schedule provider: remove them, or "
-    "remove apiVersion, kind and name",
+    + " && ".join(f"(!has(self.{field}) || size(self.{field}) == 0)" for field in ("windows", "exceptions")),
+    "windows and exceptions cannot be combined with a schedule provider: remove them, or remove apiVersion, kind and "
+    "name",
     reason="FieldValueForbidden",
 )
 _API_VERSION_FIX: Final = f"use the group {SCHEDULE_PROVIDER_GROUP}, as in {SCHEDULE_PROVIDER_GROUP}/v1alpha1"
@@ -114,8 +114,8 @@ class Windows(KubeModel):
         default_factory=list
     )
     """Days on which no window is open."""
-    timezone: Annotated[str, Bounds(max_length=64)] = "UTC"
-    """Time zone of the schedule, for example `Europe/Berlin`."""
+    timezone: Annotated[str, Bounds(max_length=64), NoDefault()] = "UTC"
+    """Time zone of the schedule, for example `Europe/Berlin`. The default is UTC."""
 
 
 class Schedule(Windows):
@@ -285,9 +285,9 @@ class ScheduledMachineSpec(Spec):
     """Has no effect. Accepted for compatibility with 5-Spot manifests, and reported in a condition."""
     priority: Annotated[int, Bounds(minimum=0, maximum=255)] = 50
     """Has no effect. Accepted for compatibility with 5-Spot manifests."""
-    graceful_shutdown_timeout: str = "5m"
+    graceful_shutdown_timeout: IntOrText = "5m"
     """Grace period after the window closes. The node is cordoned, and its pods can finish before the drain starts."""
-    node_drain_timeout: str = "5m"
+    node_drain_timeout: IntOrText = "5m"
     """Timeout of the drain that follows the grace period. A pod that cannot be evicted can keep the machine longer."""
     kill_switch: Annotated[bool, ExplicitDefault()] = False
     """Remove the machine immediately, without grace period or drain, and keep it out while this is true."""

@@ -253,6 +253,8 @@ def to_cel_value(value: Any, shape: Shape, rule: str, name: str = "self") -> Any
     if kind in {"object", "map"} and isinstance(value, dict):
         converted = {}
         for key, item in value.items():
+            if item is None and kind == "object":  # For `has`, a null field is absent.
+                continue
             child = shape.field(key)
             cel_key = escape_identifier(key) if kind == "object" else key
             converted[cel_key] = item if child is None else to_cel_value(item, child, rule, key)
