@@ -33,6 +33,25 @@ class Action(StrEnum):
     UNFREEZE = "unfreeze"
 
 
+class Role(StrEnum):
+    """The ClusterRoles for users, without their prefix."""
+
+    VIEWER = "viewer"
+    OPERATOR = "operator"
+    OWNER = "owner"
+    ADMIN = "admin"
+
+    @property
+    def allows(self) -> str:
+        """What a user with this role can do, as the words after "can"."""
+        return {
+            Role.VIEWER: "see the machines",
+            Role.OPERATOR: "wake machines and set On or Auto, except while they are set to Off",
+            Role.OWNER: "reclaim and return machines",
+            Role.ADMIN: "wake machines, set On, Off or Auto, override schedules and freeze pools",
+        }[self]
+
+
 @dataclass(frozen=True, slots=True)
 class Access:
     """A permission, with the fields of a SubjectAccessReview's `resourceAttributes`. An empty name means all names."""
@@ -83,3 +102,20 @@ def required_access(action: Action, target: KubeObject, now: datetime) -> tuple[
         Access(verb, resource.group, resource.plural, target.namespace, "" if verb == "create" else target.name)
         for verb in verbs
     )
+
+
+def required_roles(action: Action, target: KubeObject, now: datetime) -> tuple[Role, ...]:
+    """Return the roles that together allow an action, or none if that needs a custom role. See `required_access`."""
+    needed = required_access(action, target, now)
+    if any(not access.group for access in needed):  # No role may change a Kubernetes Node.
+        return ()
+    roles = set(map(_least_role, needed))
+    if Role.ADMIN in roles:
+        roles.discard(Role.OPERATOR)
+    return tuple(sorted(roles))
+
+
+def _least_role(access: Access) -> Role:
+    if access.resource == NodeReclaim.resource.plural:
+        return Role.OWNER
+    return Role.OPERATOR if (access.verb, access.resource) == ("patch", Node.resource.plural) else Role.ADMIN

@@ -285,8 +285,7 @@ def _message(phase: MachinePhase, snapshot: ScheduleSnapshot, schedule_text: str
     if phase is MachinePhase.TERMINATED and not is_being_removed:
         return "the kill switch keeps the machine out of service. To bring it back, set spec.killSwitch to false"
     if phase is MachinePhase.DISABLED:
-        fields = " and ".join(snapshot.machine.spec.disabled_fields)
-        return f"the schedule is disabled. To enable it, set {fields} to true"
+        return _disabled_message(snapshot)
     if phase is MachinePhase.ERROR:
         return snapshot.schedule.blocking_error or machine_text
     if phase is MachinePhase.INACTIVE:
@@ -294,6 +293,12 @@ def _message(phase: MachinePhase, snapshot: ScheduleSnapshot, schedule_text: str
     if phase in {MachinePhase.SHUTTING_DOWN, MachinePhase.TERMINATED}:
         return _shutdown_message(snapshot, machine_text)
     return f"{machine_text}; {schedule_text}" if machine_text else schedule_text
+
+
+def _disabled_message(snapshot: ScheduleSnapshot) -> str:
+    if snapshot.observed.reclaimed and field_disabled_by_reclaim(snapshot.machine):
+        return "the schedule is disabled while its machine is reclaimed. To enable it, return the machine"
+    return f"the schedule is disabled. To enable it, set {' and '.join(snapshot.machine.spec.disabled_fields)} to true"
 
 
 def _shutdown_message(snapshot: ScheduleSnapshot, machine_text: str) -> str:

@@ -28,8 +28,6 @@ if TYPE_CHECKING:
 
 MAX_FREEZE_DURATION: Final = timedelta(days=7)
 """The longest freeze that a user can request."""
-UNFREEZE_HINT: Final = "To end the freeze now, run"
-"""Precedes the command in a condition's message. The web UI leaves this sentence out."""
 _MAX_QUOTED_LENGTH: Final = 200
 """Maximum number of characters of a user's reason or an unreadable value that a message quotes."""
 
@@ -130,7 +128,7 @@ def find_active_freeze(group: Group | None, now: datetime) -> ActiveFreeze | Non
         return ActiveFreeze(FreezeCause.UNREADABLE, message)
     reason_suffix = f": {sanitize_message(annotation.reason, _MAX_QUOTED_LENGTH)}" if annotation.reason else ""
     message = f"pool {group.name} is frozen until {format_time(annotation.until)}{reason_suffix}"
-    fix = f"{UNFREEZE_HINT} `homelab-autoscaler unfreeze {group.name}`"
+    fix = f"To end the freeze now, run `homelab-autoscaler unfreeze {group.name}`"
     return ActiveFreeze(FreezeCause.FROZEN, message, annotation.until, annotation.since, fix)
 
 

@@ -264,6 +264,8 @@ class MachineReport(JsonView):
     timeline: tuple[Span, ...]
     """The display statuses of the last 24 hours, oldest first, as far as the slot's history covers them."""
     problems: tuple[Problem, ...]
+    next_check_at: datetime | None = None
+    """When the activity check runs again. Null unless use or a failed check keeps the machine on."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,6 +15,7 @@ from homelab_autoscaler.claim.attempts import is_exhausted
 from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
 from homelab_autoscaler.claim.sources import describe_requester
 from homelab_autoscaler.lifecycle.observation.slot_objects import effective_schedule
+from homelab_autoscaler.lifecycle.rules.activity import next_check_at, reported_wait
 from homelab_autoscaler.lifecycle.startup.monitor import fails_at
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.freeze import find_active_freeze
@@ -55,6 +56,10 @@ def machine_report(
     reported_claim = claim_report(claim, machine) if claim else None
     if claim and reported_claim and reported_claim.deadline_at and machine.has_read(*DECISION_KINDS):
         reported_claim = replace(reported_claim, deadline_at=fails_at(machine.slot_snapshot(settings), claim, settings))
+    is_attended = not machine.source.operator.are_statuses_outdated
+    if reported_claim and not is_attended:
+        reported_claim = replace(reported_claim, deadline_at=None)
+    is_checked = is_attended and reported_wait(slot) is not None
     blocker_types = {entry.condition for entry in blockers}
     return MachineReport(
         namespace=slot.namespace,
@@ -81,6 +86,7 @@ def machine_report(
         energy=energy_report(energy),
         timeline=status_timeline(slot, machine.at),
         problems=blockers,
+        next_check_at=next_check_at(machine.slot_snapshot(settings), settings) if is_checked else None,
     )
 
 

@@ -32,7 +32,6 @@ class Notice(NamedTuple):
 
     text: str
     warning: str = ""
-    is_error: bool = False
 
 
 class Page(NamedTuple):
@@ -52,7 +51,7 @@ async def redirect_with_notice(request: web.Request, path: str, notice: Notice) 
     """Return a redirect to a page, which then shows the notice."""
     session = await get_session(request)
     for limit in _NOTICE_LENGTHS:
-        session[_NOTICE] = [abbreviate(notice.text, limit), abbreviate(notice.warning, limit), notice.is_error]
+        session[_NOTICE] = [abbreviate(notice.text, limit), abbreviate(notice.warning, limit)]
         if len(json.dumps(dict(session))) <= _MAX_SESSION_LENGTH:
             break
     return web.Response(status=HTTPStatus.SEE_OTHER, headers={"Location": f"{path}?{_NOTICE}"})
@@ -68,7 +67,7 @@ async def page_response(request: web.Request, page: Page, now: datetime) -> web.
     user, title, notice = current_user(request), page.title, None
     if has_notice(request) and (stored := (await get_session(request)).pop(_NOTICE, None)):
         notice = Notice(*stored)
-        title = f"{'Error' if notice.is_error else 'Done'}: {title}"  # A screen reader announces the title first.
+        title = f"{'Saved' if notice.warning else 'Done'}: {title}"  # A screen reader announces the title first.
     opening = render("layout", "opening", title, now, user, csrf_field(request), notice)
     body = opening.encode() + page.content + render("layout", "closing", user, csrf_field(request)).encode()
     return web.Response(status=page.status, body=body, content_type="text/html", charset="utf-8")

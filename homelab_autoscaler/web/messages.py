@@ -7,15 +7,11 @@ the commands in them. It writes each time in UTC, and web-ui.js converts it to t
 import re
 from contextlib import suppress
 from datetime import datetime
-from typing import Final
 
 from markupsafe import Markup, escape
 
 from homelab_api.meta import format_time
-from homelab_autoscaler.slot.freeze import UNFREEZE_HINT
 from homelab_autoscaler.util.local_time import TIMESTAMP_OR_CODE
-
-_UNFREEZE_SENTENCE: Final = re.compile(rf"\. {re.escape(UNFREEZE_HINT)} `[^`]+`")
 
 
 def format_utc(at: datetime) -> str:
@@ -25,19 +21,18 @@ def format_utc(at: datetime) -> str:
 
 
 def time_element(at: datetime, style: str) -> Markup:
-    """Return a <time> element. web-ui.js shows it in the given style: "relative", "clock" or "deadline"."""
+    """Return a <time> element. web-ui.js shows it in the given style: "relative", "clock", "deadline" or "due"."""
     text = f"by {format_utc(at)}" if style == "deadline" else format_utc(at)
     return Markup('<time class="%s" datetime="%s">%s</time>') % (style, format_time(at), text)
 
 
 def message_html(message: str) -> Markup:
     """Escape an untrusted message, and mark up its timestamps and its text in backticks."""
-    text = _UNFREEZE_SENTENCE.sub("", message)  # The pool's menu has a button for it.
     parts, position = [], 0
-    for match in TIMESTAMP_OR_CODE.finditer(text):
-        parts += [escape(text[position : match.start()]), _match_html(match)]
+    for match in TIMESTAMP_OR_CODE.finditer(message):
+        parts += [escape(message[position : match.start()]), _match_html(match)]
         position = match.end()
-    return Markup().join([*parts, text[position:]])
+    return Markup().join([*parts, message[position:]])
 
 
 def _match_html(match: re.Match[str]) -> Markup:

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import structlog
 
 from homelab_autoscaler.runtime.recorder.correlator import LruTable
+from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.views.demand import describe_unserved_pods
 from homelab_autoscaler.views.machine import find_machine
 from homelab_autoscaler.views.pool import PoolReporter
@@ -76,6 +77,8 @@ class _CachedPage(NamedTuple):
 class _Row(NamedTuple):
     report: MachineReport
     menu: Menu | None
+    is_current: bool
+    is_active: bool
 
 
 class OverviewPage:
@@ -172,7 +175,7 @@ class OverviewPage:
         if isinstance(value, _Row) and isinstance(previous, _Row):
             # The reporter reuses a report until the machine's objects change. Publish each new one, even if it equals
             # the previous one. An open machine page shows more than the row, and reloads when its row is published.
-            return value.report is not previous.report or value.menu != previous.menu
+            return value.report is not previous.report or value[1:] != previous[1:]
         return previous != value
 
     def _fragment_data(self, report: PoolReport, visible: VisibleData) -> Iterator[tuple[str, str, object]]:
@@ -180,9 +183,28 @@ class OverviewPage:
 
         `template` names a file in `templates/`. The id, up to its first slash, names the Jinja macro in that file.
         """
-        events, menus = self._source.events, overview_menus(self._user, visible.snapshot, self._schedule_cache)
-        yield "data_warning", "shared", self._source.data_status()  # The banner about incomplete or stale data.
-        yield "power_cuts", "shared", [(group.name, group.ups) for group in report.groups if group.ups]
+        events, status, snapshot = self._source.events, self._source.data_status(), visible.snapshot
+        menus = overview_menus(self._user, snapshot, self._schedule_cache, status.operator)
+        freezes = {
+            (group.namespace, group.name): freeze
+            for group in snapshot.groups
+            if (freeze := find_active_freeze(group, snapshot.at))
+        }
+        frozen_slots = {
+            (slot.namespace, slot.name) for slot in snapshot.slots if (slot.namespace, slot.group) in freezes
+        }
+
+        def is_active(namespace: str, slot: str | None) -> bool:
+            return status.is_current and (namespace, slot) not in frozen_slots
+
+        yield "data_warning", "shared", status  # The banner about incomplete or stale data.
+        yield "freezes", "shared", [(freeze, menus.get((PoolTarget, *key))) for key, freeze in freezes.items()]
+        power_cuts = [
+            (group.name, group.ups, status.is_current and (group.namespace, group.name) not in freezes)
+            for group in report.groups
+            if group.ups
+        ]
+        yield "power_cuts", "shared", power_cuts
         shown_events = _ShownEvents((visible.events or [])[:_EVENTS_SHOWN], events.since) if events else None
         yield "events", "shared", shown_events
         yield "totals", "pool", (report.counts, report.energy)
@@ -190,22 +212,23 @@ class OverviewPage:
         yield "pending_pods", "pool", describe_unserved_pods(group.wake_on_demand for group in report.groups)
         yield "legend", "shared", {span.status for machine in report.machines for span in machine.timeline}
         yield "energy", "shared", report.energy
-        yield "reclaims", "pool", report.reclaims
-        yield (
-            "schedules",
-            "pool",
-            report.schedules
-            and [
-                (schedule, menus.get((ScheduleTarget, schedule.namespace, schedule.name)))
-                for schedule in report.schedules
-            ],
-        )
+        reclaims = report.reclaims and [
+            (one, menus.get((MachineTarget if one.slot else ScheduleTarget, one.namespace, one.name)))
+            for one in report.reclaims
+        ]
+        yield "reclaims", "pool", reclaims
+        schedules = report.schedules and [
+            (one, menus.get((ScheduleTarget, one.namespace, one.name)), is_active(one.namespace, one.slot))
+            for one in report.schedules
+        ]
+        yield "schedules", "pool", schedules
         for group in report.groups:
             menu = menus.get((PoolTarget, group.namespace, group.name))
             yield f"group/{group.namespace}/{group.name}", "pool", (group, menu)
         for machine in report.machines:
             menu = menus.get((MachineTarget, machine.namespace, machine.name))
-            yield f"row/{machine.namespace}/{machine.name}", "pool", _Row(machine, menu)
+            row = _Row(machine, menu, status.is_current, is_active(machine.namespace, machine.name))
+            yield f"row/{machine.namespace}/{machine.name}", "pool", row
 
     def _change_event(self, fragments: dict[str, Markup] | None) -> bytes:
         """Encode the current revision for web-ui.js. Without `fragments`, a client that is behind reloads the page.
@@ -305,13 +328,16 @@ class MachinePages:
             return Page(name, render("machine", "missing", namespace, name).encode(), HTTPStatus.NOT_FOUND)
         events = _ShownEvents(source.events.of_slot(namespace, name), source.events.since) if source.events else None
         data_status = source.data_status()
-        menu = build_menu(user, MachineTarget.of(machine, self._schedule_cache), back=name)
-        version = (machine.version, ups_report(machine.group), events, data_status, menu)
+        operator, frozen = data_status.operator, []
+        menu = build_menu(user, MachineTarget.of(machine, self._schedule_cache), operator, back=name)
+        if machine.group and (freeze := find_active_freeze(machine.group, snapshot.at)):
+            frozen = [(freeze, build_menu(user, PoolTarget(machine.group, snapshot.at), operator, back=name))]
+        version = (machine.version, ups_report(machine.group), events, data_status, menu, frozen)
         with self._lock:
             cached = self._rendered.get((user.key, machine.key))
             if cached is None or cached.version != version:
                 detail = self._details.read(machine, snapshot)
-                html = render("machine", "page", detail, events, data_status, snapshot.at, menu)
+                html = render("machine", "page", detail, events, data_status, snapshot.at, menu, frozen)
                 cached = _CachedPage(version, html.encode())
                 self._rendered.put((user.key, machine.key), cached)
         return Page(name, cached.html)

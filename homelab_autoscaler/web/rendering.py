@@ -16,10 +16,12 @@ from markupsafe import Markup
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import DisplayStatus
 from homelab_autoscaler.claim.wording import describe_reason, describe_state
+from homelab_autoscaler.util.user_names import display_name
 from homelab_autoscaler.views.history import DAY
 from homelab_autoscaler.views.text import sentence
 from homelab_autoscaler.views.times import format_time_span
 from homelab_autoscaler.web.messages import format_utc, message_html, time_element
+from homelab_autoscaler.web.plain_words import plain_words
 from homelab_autoscaler.web.urls import DASHBOARD, SIGN_OUT
 
 if TYPE_CHECKING:
@@ -79,6 +81,9 @@ def _environment() -> Environment:
         stamp=format_time,
         utc=format_utc,
         message=_message,
+        plain=_plain_message,
+        plain_words=plain_words,
+        display_name=display_name,
         sentence=sentence,
     )
     return environment
@@ -101,6 +106,10 @@ def _time_element(at: datetime | None, style: str = "relative") -> Markup:
 
 def _message(text: str | None) -> Markup:
     return message_html(text or "")
+
+
+def _plain_message(text: str | None) -> Markup:
+    return message_html(plain_words(text or ""))
 
 
 class _Extent(NamedTuple):

@@ -1,13 +1,15 @@
 """The data source of the web UI: the caches of the operator, or those of the `dashboard` command."""
 
 import contextlib
-from dataclasses import dataclass, field
+import threading
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Final, Protocol
 
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.runtime.errors import DeadlineExceededError
-from homelab_autoscaler.views.operator import why_operator_stopped
+from homelab_autoscaler.views.operator import OperatorStatus, read_operator_status
+from homelab_autoscaler.views.snapshot import PoolSnapshot, snapshot_from_cache
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -20,7 +22,7 @@ if TYPE_CHECKING:
 
 _OPERATOR_CHECK_INTERVAL: Final = 5.0
 """Seconds for which all users share one reading of the leader Lease. RBAC lets them list it, but not watch it."""
-_OPERATOR_CHECK_TIME_LIMIT: Final = 2.0
+_OPERATOR_CHECK_TIME_LIMIT: Final = 5.0
 
 
 class EventHistory(Protocol):
@@ -45,18 +47,24 @@ class DataStatus:
         leading: Whether this replica is the leader. None in the `dashboard` command.
         left_out: Resources that could not be listed.
         stale: Resources whose last list or watch failed, so that their data may be out of date.
-        operator_stopped: The warning that the operator is not running, or "".
+        operator: Whether an operator acts on the objects, and keeps their statuses current.
     """
 
     leading: bool | None
     left_out: tuple[str, ...]
     stale: tuple[str, ...]
-    operator_stopped: str
+    operator: OperatorStatus
+
+    @property
+    def is_current(self) -> bool:
+        """Whether a page may say what the machines are doing, and what happens next."""
+        return not self.operator.are_statuses_outdated
 
 
 @dataclass(slots=True)
 class _OperatorCheck:
-    warning: str = ""
+    status: OperatorStatus | None = None
+    lock: threading.Lock = field(default_factory=threading.Lock)
     expires_at: float = float("-inf")
 
 
@@ -88,15 +96,28 @@ class DataSource:
 
     def data_status(self) -> DataStatus:
         """Return how complete and how current the data is. This can wait for the API server."""
-        leading, check, now = self.is_leader(), self._operator, self.clock.monotonic()
-        if not leading and now >= check.expires_at:
-            check.expires_at = now + _OPERATOR_CHECK_INTERVAL  # Other threads use the last answer meanwhile.
-            with (
-                contextlib.suppress(ApiError, DeadlineExceededError),
-                time_limit(self.clock, _OPERATOR_CHECK_TIME_LIMIT),
-            ):
-                check.warning = why_operator_stopped(self.client, self.clock)
-        return DataStatus(leading, self.left_out, tuple(self.cache.stale()), "" if leading else check.warning)
+        return DataStatus(self.is_leader(), self.left_out, tuple(self.cache.stale()), self._operator_status())
+
+    def snapshot(self) -> PoolSnapshot:
+        """Return the cached objects of all namespaces. This can wait for the API server."""
+        operator = self._operator_status()
+        return replace(snapshot_from_cache(self.cache, self.clock.now()), operator=operator)
+
+    def _operator_status(self) -> OperatorStatus:
+        if self.is_leader():  # A leader that loses the API server exits when its Lease expires.
+            return OperatorStatus.RUNNING
+        check = self._operator
+        if check.status and check.lock.locked():  # Other threads use the last answer while one waits for the next.
+            return check.status
+        with check.lock:
+            if check.status is None or self.clock.monotonic() >= check.expires_at:
+                try:
+                    with time_limit(self.clock, _OPERATOR_CHECK_TIME_LIMIT):
+                        check.status = read_operator_status(self.client, self.clock)
+                except ApiError, DeadlineExceededError:
+                    check.status = check.status if check.status and check.status.is_down else OperatorStatus.NO_ANSWER
+                check.expires_at = self.clock.monotonic() + _OPERATOR_CHECK_INTERVAL
+            return check.status
 
     def notify_listeners(self) -> None:
         """Notify the listeners of a change that no informer reports, such as a new event or a failed watch."""

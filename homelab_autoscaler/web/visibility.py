@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import KubeObject, abbreviate
-from homelab_autoscaler.views.snapshot import snapshot_from_cache
 
 if TYPE_CHECKING:
     from homelab_autoscaler.views.snapshot import PoolSnapshot
@@ -52,7 +51,7 @@ class VisibleData:
 
 def visible_data(source: DataSource, user: User) -> VisibleData:
     """Return what the user may see of all namespaces."""
-    snapshot = snapshot_from_cache(source.cache, source.clock.now())
+    snapshot = source.snapshot()
     events = source.events.latest() if source.events else None
     used = {obj.namespace for obj in (*snapshot.groups, *snapshot.slots, *snapshot.schedules, *snapshot.reclaims)}
     namespaces = frozenset(filter(user.may_read, used | {event.namespace for event in events or ()}))
@@ -74,7 +73,7 @@ def visible_namespace(source: DataSource, user: User, namespace: str) -> PoolSna
     if not user.may_read(namespace):
         message = f"You may not read namespace {quote_name(namespace)}. {_ASK_FOR_ACCESS} there."
         raise RequestError(HTTPStatus.FORBIDDEN, message)
-    snapshot = snapshot_from_cache(source.cache, source.clock.now())
+    snapshot = source.snapshot()
     others = frozenset(filter(user.may_read, {slot.namespace for slot in snapshot.slots}))
     return _restrict(snapshot, others | {namespace})
 

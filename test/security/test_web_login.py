@@ -94,12 +94,53 @@ def test_phone_signs_in_with_one_tap_and_stays_signed_in_after_restarts(cluster,
             page = phone.new_page()
             follow_link(page, proxy.origin)
             row = page.locator(f'[id="row/{POOLS_NAMESPACE}/{machine}"]')
-            row.locator("summary").tap()
-            row.get_by_role("button", name="1h").tap()
+            row.locator("summary", has_text="On").tap()
+            row.get_by_role("button", name="1 hour").tap()
             cluster.pool().until("the machine is powered on", lambda: cluster.commands(machine) == ["on"])
             page.goto(login.link)
             page.get_by_role("button", name="Sign in").tap()
             expect(page.get_by_role("alert")).to_contain_text("already used")
+
+
+def test_each_role_gets_what_the_command_says_and_a_reason_for_the_other_controls(cluster, proxy):
+    pool = cluster.pool()
+    machine = cluster.add_machine(pool, "desk")
+    with launch_chromium() as chromium:
+
+        def open_machine(device, *flags):
+            page = chromium.new_context(ignore_https_errors=True, **PHONE).new_page()
+            login = web_login(cluster.kubeconfig, device, *flags, url=proxy.origin)
+            page.goto(login.link)
+            page.get_by_role("button", name="Sign in").tap()
+            page.get_by_role("link", name=machine, exact=True).first.tap()
+            expect(page.locator("footer small")).to_have_text(f"Acting as {device}")
+            expect(page.locator("#live")).to_have_text("Live")
+            return page, login.text
+
+        phone, text = open_machine("phone")
+        assert "it can wake machines and set On or Auto, except while they are set to Off" in text
+        phone.get_by_label("Off, not available").tap()
+        expect(phone.locator(".unavailable:visible")).to_contain_text("This needs the role admin")
+        phone.locator(".modes summary", has_text="On").tap()
+        phone.get_by_role("button", name="1 hour").tap()
+        expect(phone.locator("h1 .status")).to_have_text("On")
+        expect(phone.locator("#requests")).to_contain_text("a user (phone)")
+        assert "serviceaccount" not in phone.locator("body").text_content()
+
+        spec = {"nodeName": pool.slot(machine).spec.kubernetes_node_name, "containers": [{"name": "a", "image": "a"}]}
+        cluster.plane.client.create("/api/v1/namespaces/default/pods", {"metadata": {"name": "render"}, "spec": spec})
+        tablet, _ = open_machine("tablet", "--role=owner")
+        tablet.get_by_label("More actions").tap()
+        expect(tablet.locator(".unavailable:visible")).to_contain_text("This needs the role operator")
+        tablet.get_by_role("link", name="Reclaim").tap()
+        expect(tablet.locator("#pods li")).to_have_text(["default/render"])
+        tablet.get_by_role("button", name="Reclaim").tap()
+        expect(phone.locator("#machine")).to_contain_text("(by tablet)")
+        expect(phone.locator("#machine .remedy")).to_contain_text("Return: This needs the role owner")
+        tablet.locator("#machine .remedy").get_by_role("button", name="Return").tap()
+        expect(tablet.locator("#notice")).to_contain_text("returned")
+    events = cluster.kubectl("get", "events", "-n", POOLS_NAMESPACE).stdout
+    assert ("User tablet requested" in events, "serviceaccount" in events) == (True, False)
 
 
 def test_new_sign_in_shares_no_roles_with_an_earlier_one_or_another_service_account(cluster, proxy):

@@ -27,6 +27,7 @@ from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview, Service
 from homelab_autoscaler.runtime.recorder import CoreEvent
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.requests import StoredRequests
+from homelab_autoscaler.util.user_names import display_name
 from homelab_autoscaler.web.auth.delegation import DelegatedUser, delegated_client
 from homelab_autoscaler.web.auth.proxy import SECRET_HEADER
 from homelab_autoscaler.web.auth.sign_in import MAX_TOKEN_LENGTH
@@ -150,7 +151,8 @@ def test_admin_and_owner_roles_allow_every_action_which_is_recorded_with_the_nam
     unfreeze = MergePatch({"metadata": {"annotations": {Freeze.annotation: None}}})
     request.addfinalizer(lambda: pool.client.patch(Group, "pool", POOLS_NAMESPACE, unfreeze))
     act(site, admin, api("pools", "pool", "freeze"), {"for": "1h"})
-    assert admin.username in pool.client.get(Group, "pool", POOLS_NAMESPACE).metadata.annotations[Freeze.annotation]
+    shown = display_name(admin.username)
+    assert f"by {shown}" in pool.client.get(Group, "pool", POOLS_NAMESPACE).metadata.annotations[Freeze.annotation]
     act(site, admin, api("machines", machine, "on"), {"for": "1h"})
     act(site, admin, api("machines", machine, "on"), {"for": "2h"})
     assert StoredRequests.read(pool.slot(machine)).on.by == admin.username
@@ -167,7 +169,7 @@ def test_admin_and_owner_roles_allow_every_action_which_is_recorded_with_the_nam
     pool.until(
         "an event names the user",
         lambda: any(
-            admin.username in event.message
+            f"User {shown} requested" in event.message
             for event in pool.client.list(CoreEvent, POOLS_NAMESPACE).items
             if event.reason == "ActionPerformed"
         ),
@@ -217,7 +219,7 @@ def press(browser, kind, url):
     if kind == "href":
         form = browser.page(url).text
         url = unescape(re.search(r'fields" method="post" action="([^"]+)"', form)[1])
-        fields = dict(re.findall(r'name="(for)" required value="([^"]*)"', form))
+        fields = {"for": "1h"} if 'name="for"' in form else {}
     response = browser.post_form(url, csrf_token=browser.csrf_token(), **fields)
     return browser.page(response.headers["Location"]).text if response.status == 303 else response.text
 
@@ -256,7 +258,8 @@ def test_each_role_is_shown_only_buttons_that_work(site, state, offered):
         browser = site.sign_in(f"{state}-{role}", role)
         assert list(menu_entries(browser, shown)) == expected.split(), role
         for action in expected.split():
-            assert "<b>Done.</b>" in press(browser, *menu_entries(browser, new_machine())[action]), (role, action)
+            result = press(browser, *menu_entries(browser, new_machine())[action])
+            assert re.search(r"<b>(Done|Saved)\.</b>", result), (role, action)
 
 
 def test_user_of_one_namespace_sees_and_changes_nothing_of_another(site):
@@ -340,7 +343,7 @@ def test_browser_boots_a_machine_in_two_clicks_and_a_foreign_page_cannot(chromiu
         assert not StoredRequests.read(site.cluster.pool().slot(machine)).on
 
         row = page.locator(f'[id="row/{POOLS_NAMESPACE}/{machine}"]')
-        row.locator(".modes summary").click()
+        row.locator(".modes summary", has_text="On").click()
         row.get_by_role("button", name="1 hour").click()
         expect(row.locator(".status")).to_have_text("On")
         assert site.cluster.commands(machine) == ["on"]

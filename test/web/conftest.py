@@ -1,7 +1,8 @@
+import contextlib
 import secrets
 
 import pytest
-from browser_helpers import launch_chromium
+from browser_helpers import launch_chromium, open_window, sign_in_with_token
 from sample_homelab import API_VERSION, SCHEDULE_VERSION, ZONE, SampleHomelab, serve_web_ui
 from web_site import EVERYTHING, WebClient, create_user, serve_with_sign_in
 
@@ -13,6 +14,7 @@ LEFTOVERS = (
     ("ScheduledMachine", SCHEDULE_VERSION),
     ("Pod", "v1"),
     ("Event", "v1"),
+    ("Node", "v1"),
 )
 
 
@@ -57,6 +59,18 @@ def alice_token(homelab):
 @pytest.fixture
 def alice(port, alice_token):
     return WebClient(port, alice_token)
+
+
+@pytest.fixture
+def sign_in(chromium, port, alice_token):
+    """Returns a function that opens the overview as alice or with a token, in a new window with the given options."""
+
+    def open_overview(token=alice_token, **options):
+        window = windows.enter_context(open_window(chromium, **options))
+        return sign_in_with_token(window, port, token, "Live" if options.get("java_script_enabled", True) else "As of")
+
+    with contextlib.ExitStack() as windows:
+        yield open_overview
 
 
 @pytest.fixture

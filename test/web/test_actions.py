@@ -4,20 +4,26 @@ import json
 import re
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
+from itertools import product
+from pathlib import Path
 from unittest.mock import ANY
 from zoneinfo import ZoneInfo
 
 import jsonschema_rs
 import pytest
 import structlog.testing
+import yaml
 from harness.schedule import ALWAYS_CLOSED
 from sample_homelab import SCHEDULE_VERSION, ZONE
+from sample_machines import add_claim, add_cluster_api_machine, add_pod, add_schedule, start
 from web_site import GROUPS, READ, WebClient, create_user, username
 
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
 from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.actions import schedules
+from homelab_autoscaler.actions.access import Action, Role, required_access, required_roles
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.errors import ActionError, InvalidInputError
 from homelab_autoscaler.claim.sources import MANUAL, SCRIPT
@@ -26,7 +32,6 @@ from homelab_autoscaler.lifecycle.rules.requests import MachineRequest
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.requests import Off, On, StoredRequests, Wake
-from homelab_autoscaler.views.operator import OPERATOR_STOPPED
 from homelab_autoscaler.web.controls.bodies import ModeBody
 from homelab_autoscaler.web.controls.targets import ScheduleTarget
 from homelab_autoscaler.web.endpoints import openapi
@@ -34,18 +39,12 @@ from homelab_autoscaler.web.endpoints import openapi
 pytestmark = pytest.mark.any_control_plane
 
 ALICE = username("alice")
-ON = ["1 hour", "4 hours", "Until a time…", "No end"]
+ON = ["1 hour", "4 hours", "Other duration…", "No end"]
 
 
 def get(homelab, kind, name, version="infra.homecluster.dev/v2alpha1"):
     response = homelab.plane.client.request("GET", f"{homelab.path(kind, version)}/{name}")
     return response.json() if response.status == 200 else None
-
-
-def add_claim(homelab, machine):
-    """Create the claim that the operator would create."""
-    spec = {"slotRef": {"name": machine}, "request": {"call": "Manual", "group": machine}}
-    homelab.put("NodeClaim", machine, {"phase": "ready"}, labels={names.LABEL_NODE: machine}, spec=spec)
 
 
 def make_standalone(homelab, machine, **spec):
@@ -68,20 +67,6 @@ def override(homelab, name):
 
 def wait_for_menu(homelab, client, key, label):
     return homelab.plane.eventually(lambda: label in (menu := client.menu(key)) and menu, f"the entry {label}")
-
-
-def add_schedule(homelab, name, *, is_open, status=None, **spec):
-    """Create a schedule whose daily window of three hours is open now, or opens in about five hours."""
-    start = datetime.now(UTC).hour + (-1 if is_open else 5)
-    hours = [str((start + offset) % 24) for offset in range(3)]
-    schedule = {"daysOfWeek": ["mon-sun"], "hoursOfDay": hours, "timezone": "UTC"}
-    spec = spec or {"slotRef": {"name": name}}
-    homelab.put("ScheduledMachine", name, status, version=SCHEDULE_VERSION, spec={"schedule": schedule, **spec})
-
-
-def add_pod(homelab, machine):
-    spec = {"containers": [{"name": "app", "image": "app"}], "nodeName": machine}
-    homelab.put("Pod", f"on-{machine}", version="v1", spec=spec)
 
 
 @pytest.mark.parametrize(
@@ -174,7 +159,8 @@ def test_action_warns_while_the_operator_is_not_running(homelab, alice, machine,
     monkeypatch.setattr("homelab_autoscaler.web.source._OPERATOR_CHECK_INTERVAL", 0)
     with homelab.stopped_operator():
         homelab.plane.eventually(lambda: "operator is not running" in alice.get("/dashboard").text, "the banner")
-        assert alice.act(f"machines/homelab/{machine}/on").json["warnings"] == [OPERATOR_STOPPED]
+        (warning,) = alice.act(f"machines/homelab/{machine}/on").json["warnings"]
+        assert "because the operator is not running" in warning
     assert alice.act(f"machines/homelab/{machine}/auto").json["warnings"] == []
 
 
@@ -190,8 +176,8 @@ def test_form_shows_its_time_zone_and_keeps_the_values_after_an_error(homelab, a
     response = alice.submit(url, until=f"{end:%Y-%m-%dT%H:%M}", reason="new switch", timeZone="Asia/Tokyo")
     assert f'frozen until <time class="clock" datetime="{format_time(end)}"' in response.text
     freeze = json.loads(get(homelab, "Group", machine)["metadata"]["annotations"][Freeze.annotation])
-    assert (datetime.fromisoformat(freeze["until"]), freeze["reason"]) == (end, f"new switch (by {ALICE})")
-    assert f"new switch (by {ALICE})" in alice.get(f"/dashboard/machines/homelab/{machine}").text
+    assert (datetime.fromisoformat(freeze["until"]), freeze["reason"]) == (end, "new switch (by alice)")
+    assert "new switch (by alice)" in alice.get(f"/dashboard/machines/homelab/{machine}").text
     assert "is frozen until" in alice.act(f"machines/homelab/{machine}/on").json["warnings"][0]
     alice.submit(alice.menu(f"pool/homelab/{machine}")["Unfreeze"])
     freeze = json.loads(get(homelab, "Group", machine)["metadata"]["annotations"][Freeze.annotation])
@@ -201,9 +187,9 @@ def test_form_shows_its_time_zone_and_keeps_the_values_after_an_error(homelab, a
 def test_on_in_a_frozen_pool_warns_whether_it_expires_before_the_freeze_ends(alice, machine):
     alice.act(f"pools/homelab/{machine}/freeze", {"for": "6h"})
     for body, pattern in (
-        ({"for": "1h"}, "does not boot at all, and a machine that is on stays on until the freeze ends."),
-        ({"for": "7h"}, "counts toward its time on.$"),
-        ({}, "on or off until the freeze ends.$"),
+        ({"for": "1h"}, "its mode returns to auto before the freeze ends"),
+        ({"for": "7h"}, "counts toward its time on"),
+        ({}, "^nothing happens to .* is frozen until"),
     ):
         (warning,) = alice.act(f"machines/homelab/{machine}/on", body).json["warnings"]
         assert re.search(pattern, warning)
@@ -223,10 +209,11 @@ def test_errors_before_the_handler_are_json_too(homelab, port, alice):
     assert homelab.stored("rack-4").on is None
 
 
-def test_local_times_around_daylight_saving_changes_are_not_guessed_early():
+def test_local_times_around_daylight_saving_changes_are_not_guessed():
     now, year = datetime(2026, 1, 1, tzinfo=UTC), timedelta(days=366)
     repeated = ModeBody.parse({"until": "2026-10-25T02:30", "timeZone": ZONE})
-    assert repeated.end(now, year) == datetime(2026, 10, 25, 1, 30, tzinfo=UTC)
+    with pytest.raises(InvalidInputError, match="occurs twice"):
+        repeated.end(now, year)
     with pytest.raises(InvalidInputError, match="skipped by daylight saving time"):
         ModeBody.parse({"until": "2026-03-29T02:30", "timeZone": ZONE}).end(now, year)
 
@@ -279,12 +266,12 @@ def test_auto_lists_no_pods_while_another_request_counts(homelab, alice, machine
 
 
 def test_closing_an_open_window_asks_first_and_can_be_undone(homelab, alice, machine):
+    start(homelab, machine)
     add_schedule(homelab, machine, is_open=True)
-    add_pod(homelab, machine)
     key = f"machine/homelab/{machine}"
     text, url = alice.open_form(wait_for_menu(homelab, alice, key, "Skip this window…")["Skip this window…"])
     assert (f"homelab/on-{machine}" in text, override(homelab, machine)) == (True, None)
-    assert "It stays on while a user requests it" in text
+    assert f"{machine} will be drained and powered off" in text
     alice.submit(url)
     skipped = override(homelab, machine)
     alice.submit(url)
@@ -339,10 +326,10 @@ def test_owner_can_reclaim_and_return_only_their_machine(homelab, port, alice, m
     assert owner.act("machines/homelab/rack-4/reclaim").status == 403
     (link,) = owner.menu(f"machine/homelab/{machine}").values()
     text, url = owner.open_form(link)
-    assert ("1 pod that you may not list" in text, f"on-{machine}" in text) == (True, False)
+    assert f"homelab/on-{machine}" in text
     owner.submit(url, reason="games")
-    assert get(homelab, "NodeReclaim", machine)["spec"]["reason"] == f"games (by {username(machine)})"
-    assert f"games (by {username(machine)})" in owner.get(f"/dashboard/machines/homelab/{machine}").text
+    assert get(homelab, "NodeReclaim", machine)["spec"]["reason"] == f"games (by {machine})"
+    assert f"games (by {machine})" in owner.get(f"/dashboard/machines/homelab/{machine}").text
     assert "Return it first" in alice.act(f"machines/homelab/{machine}/on").json["error"]
     add_schedule(homelab, machine, is_open=True, slotRef={"name": machine}, enabled=False)
     disabled = {"metadata": {"annotations": {ANNOTATION_RECLAIM_DISABLED: "reclaim"}}}
@@ -351,6 +338,28 @@ def test_owner_can_reclaim_and_return_only_their_machine(homelab, port, alice, m
     homelab.plane.eventually(lambda: "disabled by a reclaim" in owner.get("/dashboard").text, "the schedule")
     assert "stays disabled" in owner.submit(owner.menu(f"machine/homelab/{machine}")["Return"]).text
     assert get(homelab, "NodeReclaim", machine) is None
+
+
+def test_slot_that_the_operator_has_not_accepted_reveals_no_pod_names(homelab, port, alice, machine):
+    reclaims = {"apiGroups": GROUPS, "resources": ["nodereclaims"], "verbs": ["create", "reclaim"]}
+    owner = WebClient(port, create_user(homelab.plane, machine, READ, reclaims))
+    add_pod(homelab, machine)
+    homelab.set_problem_condition(machine, "its node is a control plane node", "Protected")
+    path = f"machines/homelab/{machine}/reclaim"
+    assert owner.preview(path).json["pods"] == {"names": [], "hidden": 1, "incomplete": ""}
+    assert alice.preview(path).json["pods"]["names"] == [f"homelab/on-{machine}"]
+
+
+@pytest.mark.parametrize("role", Role)
+def test_role_that_a_reason_names_is_the_shipped_role_with_that_permission(role):
+    manifests = yaml.safe_load_all((Path(__file__).parents[2] / "config/rbac/user_roles.yaml").read_text("utf-8"))
+    rules = next(one["rules"] for one in manifests if one["metadata"]["name"] == f"homelab-autoscaler-{role}")
+    granted = {grant for rule in rules for grant in product(rule["verbs"], rule["apiGroups"], rule["resources"])}
+    slot, now = Node.model_validate({"metadata": {"name": "nas"}, "spec": {}}), datetime.now(UTC)
+    for action in Action:
+        needed = {(one.verb, one.group, one.resource) for one in required_access(action, slot, now)}
+        (least,) = required_roles(action, slot, now)
+        assert (needed <= granted) == (role is least or (role, least) == (Role.ADMIN, Role.OPERATOR)), action
 
 
 def test_user_who_may_only_patch_slots_can_neither_set_nor_replace_off(homelab, port, alice, machine):
@@ -366,29 +375,18 @@ def test_user_who_may_only_patch_slots_can_neither_set_nor_replace_off(homelab, 
 
 def test_cluster_api_machine_is_reclaimed_only_in_this_cluster(homelab, alice, machine, monkeypatch):
     monkeypatch.setattr("homelab_autoscaler.web.controls.runner._CACHE_WAIT_SECONDS", 0)  # No operator reports it.
-    node = homelab.put("Node", machine, version="v1")
-    reference = {"apiVersion": "v1", "kind": "Node", "name": machine, "uid": node["metadata"]["uid"]}
-    templates = {
-        "bootstrapSpec": {"apiVersion": "bootstrap.cluster.x-k8s.io/v1beta1", "kind": "K0sWorkerConfig", "spec": {}},
-        "infrastructureSpec": {
-            "apiVersion": "infrastructure.cluster.x-k8s.io/v1beta1",
-            "kind": "RemoteMachine",
-            "spec": {},
-        },
-    }
-    add_schedule(homelab, machine, is_open=True, status={"nodeRef": reference}, clusterName="lab", **templates)
+    add_cluster_api_machine(homelab, machine)
     key = f"schedule/homelab/{machine}"
     homelab.plane.eventually(lambda: f"menu/{key}" in alice.get("/dashboard").text, "the schedule")
     menu = wait_for_menu(homelab, alice, key, "Reclaim…")
-    assert list(menu) == ["+1h", "+4h", "Skip this window…", "Reclaim…"]
+    assert list(menu) == ["+1h", "+4h", "Other duration…", "Skip this window…", "Reclaim…"]
     workload = {"secretName": "lab-kubeconfig", "serverHash": "0" * 16}
     homelab.report("ScheduledMachine", machine, {"workloadCluster": workload}, SCHEDULE_VERSION)
     assert f"reclaim sm/{machine}" in alice.act(f"schedules/homelab/{machine}/reclaim").json["error"]
     homelab.report("ScheduledMachine", machine, {"workloadCluster": None}, SCHEDULE_VERSION)
     alice.submit(alice.open_form(menu["Reclaim…"])[1], reason="")
     annotations = get(homelab, "Node", machine, "v1")["metadata"]["annotations"]
-    homelab.remove("Node", machine, "v1")
-    assert annotations[names.ANNOTATION_RECLAIM_REASON] == f"by {ALICE}"
+    assert annotations[names.ANNOTATION_RECLAIM_REASON] == "by alice"
 
 
 def test_return_button_of_a_cluster_api_machine_does_not_apply_to_a_later_reclaim():
@@ -406,14 +404,14 @@ def test_return_button_of_a_cluster_api_machine_does_not_apply_to_a_later_reclai
     [
         (
             "machines/homelab/rack-4/on",
-            '{"for": "1w"}',
+            '{"for": "1 month"}',
             422,
-            'for: duration "1w" is invalid: use the units s, m, h and d',
+            "use days or weeks",
         ),
         ("machines/homelab/rack-4/on", '{"for": "-1h"}', 422, "for: "),
         ("machines/homelab/rack-4/on", '{"for": ""}', 422, "for: "),
         ("machines/homelab/rack-4/on", '{"for": 1}', 422, "for: 1 is invalid"),
-        ("machines/homelab/rack-4/on", '{"for": "9000h"}', 422, "for: 9000h is more than 366 days"),
+        ("machines/homelab/rack-4/on", '{"for": "9000h"}', 422, 'for: "9000h" must be between 1 second and 366 days'),
         ("machines/homelab/rack-4/on", '{"for": "1h", "until": "2h"}', 422, "until: cannot be combined"),
         ("machines/homelab/rack-4/on", '{"until": "18:00"}', 422, 'until: "18:00" has no time zone'),
         ("machines/homelab/rack-4/on", '{"until": "9999-12-31T23:59:59-12:00"}', 422, "until: "),
@@ -434,7 +432,7 @@ def test_return_button_of_a_cluster_api_machine_does_not_apply_to_a_later_reclai
         ("machines/homelab/rack-9/on", "{}", 404, 'no machine "rack-9"'),
         ("machines/homelab/rack-4/claim", "{}", 404, "Unknown path"),
         ("pools/homelab/rack/freeze", "{}", 422, "until: a freeze needs an end"),
-        ("pools/homelab/rack/freeze", '{"for": "200h"}', 422, "for: 200h is more than 7 days"),
+        ("pools/homelab/rack/freeze", '{"for": "200h"}', 422, 'for: "200h" must be between 1 second and 7 days'),
         ("schedules/homelab/builds/extend", "{}", 422, "for: this field is required"),
         ("schedules/homelab/builds/extend", '{"for": "1s"}', 422, "must be between"),
         ("schedules/homelab/builds/reclaim", "{}", 409, "Reclaim the machine desk-1 instead"),
@@ -492,7 +490,7 @@ def test_policy_denial_is_shown_logged_and_recorded_like_a_success(homelab, alic
 
     events = homelab.plane.eventually(recorded, "both events")
     assert events["ActionRejected"].endswith("not during the backup")
-    assert events["ActionPerformed"].startswith(f'User {ALICE} requested the action "on"')
+    assert events["ActionPerformed"].startswith('User alice requested the action "on"')
 
 
 def test_responses_match_the_served_openapi_description(homelab, alice, machine):
@@ -515,7 +513,7 @@ def test_responses_match_the_served_openapi_description(homelab, alice, machine)
 
 @pytest.mark.parametrize(
     ("spec", "effect"),
-    [({}, "The machine is powered off."), ({"shutdownPodSpec": None}, 'off only means "do not wake"')],
+    [({}, "will be powered off."), ({"shutdownPodSpec": None}, "no shutdown method")],
 )
 def test_off_for_a_standalone_machine_says_whether_it_is_powered_off(homelab, alice, machine, spec, effect):
     make_standalone(homelab, machine, **spec)

@@ -1,12 +1,11 @@
 """The web UI's buttons in Chromium."""
 
-import contextlib
 import json
 from datetime import UTC, datetime, timedelta
 from zoneinfo import ZoneInfo
 
 import pytest
-from browser_helpers import DESKTOP, PHONE, assert_usable, expect, open_tab, open_window, row, sign_in_with_token
+from browser_helpers import DESKTOP, PHONE, assert_usable, expect, open_tab, open_window, row
 from rich.console import Console
 from sample_homelab import ZONE
 
@@ -20,20 +19,6 @@ from homelab_simulation.demo.scenarios.cluster_autoscaler import ClusterAutoscal
 from homelab_simulation.demo.screen import PlainScreen
 
 pytestmark = [pytest.mark.browser, pytest.mark.timeout(300)]
-
-
-@pytest.fixture
-def sign_in(chromium, port, alice_token):
-    """Returns a function that opens the overview as alice, in a new window with the given options."""
-
-    def open_overview(**options):
-        window = windows.enter_context(open_window(chromium, **options))
-        return sign_in_with_token(
-            window, port, alice_token, "Live" if options.get("java_script_enabled", True) else "As of"
-        )
-
-    with contextlib.ExitStack() as windows:
-        yield open_overview
 
 
 @pytest.mark.parametrize("theme", ["light", "dark"])
@@ -75,8 +60,8 @@ def test_control_sets_on_until_a_local_time_then_off_then_auto(sign_in, homelab,
     expect(notice).to_contain_text(f"{machine} is set to on until")
     expect(menu.locator("[aria-current]")).to_have_text("On")
     menu.locator(".modes summary").tap()
-    menu.get_by_role("link", name="Until a time").tap()
-    until = page.get_by_label(f"Until (time zone {zone})")
+    menu.get_by_role("link", name="Other duration").tap()
+    until = page.get_by_label(f"Or until (time zone {zone})")
     end = datetime.fromisoformat(until.input_value()).replace(tzinfo=ZoneInfo(zone))
     assert round((end - datetime.now(end.tzinfo)) / timedelta(hours=1)) == 2
     until.press("Enter")

@@ -81,7 +81,7 @@ def test_on_asks_for_how_long_on_a_phone(chromium, site):
         page = sign_in_with_token(window, *site)
         row(page, "gaming-pc").locator(".modes summary").tap()
         expect(page.get_by_role("group", name="Set to on").locator("button, a")).to_have_text(
-            ["1 hour", "4 hours", "Until a time…", "No end"]
+            ["1 hour", "4 hours", "Other duration…", "No end"]
         )
         save_screenshot(page, "web-ui-phone.png")
         assert_usable(page)

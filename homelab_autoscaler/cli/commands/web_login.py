@@ -2,11 +2,9 @@
 
 import io
 import re
-import secrets
 from contextlib import suppress
 from dataclasses import replace
 from datetime import timedelta
-from enum import StrEnum
 from typing import TYPE_CHECKING, Annotated, ClassVar, Final
 
 import typer
@@ -14,7 +12,9 @@ from pydantic import Field
 
 from homelab_api import names
 from homelab_api.core import Secret
-from homelab_api.meta import JsonObject, KubeObject, ResourceInfo, parse_duration
+from homelab_api.meta import JsonObject, KubeObject, ResourceInfo
+from homelab_autoscaler.actions.access import Role
+from homelab_autoscaler.actions.times import parse_length
 from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (
@@ -31,6 +31,8 @@ from homelab_autoscaler.install.roles import MANAGER
 from homelab_autoscaler.runtime import ApiError, Client, KindNotServedError, NotFoundError
 from homelab_autoscaler.runtime.client.objects import get_or_none
 from homelab_autoscaler.runtime.client.reviews import ServiceAccount
+from homelab_autoscaler.util.typed_text import fold
+from homelab_autoscaler.util.user_names import new_device_account_name
 from homelab_autoscaler.web.sign_in_codes import CODE_MINUTES, MAX_SESSION, Login, issue_code
 from homelab_autoscaler.web.urls import DASHBOARD, SIGN_IN
 
@@ -53,15 +55,6 @@ If your own proxy already serves the web UI, pass --url https://HOST. See {docs_
 On this computer, `homelab-autoscaler dashboard` needs no setup."""
 
 
-class Role(StrEnum):
-    """The ClusterRoles for users, without their prefix."""
-
-    VIEWER = "viewer"
-    OPERATOR = "operator"
-    OWNER = "owner"
-    ADMIN = "admin"
-
-
 class _RoleBinding(KubeObject):
     resource: ClassVar[ResourceInfo] = ResourceInfo("rbac.authorization.k8s.io", "v1", "RoleBinding", "rolebindings")
 
@@ -82,7 +75,10 @@ def web_login(
     roles: Annotated[
         list[Role] | None,
         typer.Option(
-            "--role", metavar="ROLE", help="viewer, operator, owner or admin. Can be repeated.", show_default="operator"
+            "--role",
+            metavar="ROLE",
+            help=" ".join(["Can be repeated.", *(f"`{role}` can {role.allows}." for role in Role)]),
+            show_default="operator",
         ),
     ] = None,
     duration: Annotated[
@@ -106,8 +102,11 @@ def web_login(
     the same device name, so give each device its own name.
 
     Examples:
-        # Let your phone power machines on and off for 14 days
+        # Let your phone wake machines and set them to On or Auto, for 14 days
         homelab-autoscaler web-login
+
+        # Let it use every control, including Off and Reclaim
+        homelab-autoscaler web-login --role admin --role owner
 
         # Let a tablet show the machines for a year
         homelab-autoscaler web-login tablet --role viewer --for 365d
@@ -115,6 +114,7 @@ def web_login(
         # End the access of a lost phone
         homelab-autoscaler web-login phone --revoke
     """
+    device = fold(device)
     if not _DEVICE.fullmatch(device):
         raise UsageError(f'the device name "{device}" is invalid. Use up to 40 lowercase letters, digits and hyphens.')
     lifetime, origin = _parse_lifetime(duration), url and _parse_origin(url)
@@ -145,10 +145,7 @@ def web_login(
 
 
 def _parse_lifetime(text: str) -> timedelta:
-    try:
-        lifetime = parse_duration(text)
-    except ValueError as error:
-        raise UsageError(f"--for: {error}") from error
+    lifetime = parse_length("--for", text)
     if not _MIN_SESSION <= lifetime <= MAX_SESSION:
         raise UsageError(f'--for: "{text}" is out of range. Use 10m to {MAX_SESSION.days}d.')
     return lifetime
@@ -185,11 +182,11 @@ def _read_web_ui_secret(client: Client, namespace: str) -> Secret:
 def _grant_access(
     cluster: Cluster, secret: Secret, device: str, roles: list[Role], lifetime: timedelta
 ) -> tuple[str, str]:
-    """Create a ServiceAccount with roles. Return the code for its token, and a sentence that describes the access."""
+    """Create a ServiceAccount with roles. Return the code for its token, and the text that describes the access."""
     client = cluster.client
     namespaces = cluster.namespaces() if cluster.all_namespaces else [cluster.single_namespace()]
     # With a new name, the token inherits no existing binding, and no existing token gains these roles.
-    name, labels = f"web-login-{device}-{secrets.token_hex(4)}", {names.LABEL_WEB_LOGIN: device}
+    name, labels = new_device_account_name(device), {names.LABEL_WEB_LOGIN: device}
     account = {"metadata": {"name": name, "labels": labels}, "automountServiceAccountToken": False}
     created: list[KubeObject] = [client.create_json(ServiceAccount, account, secret.namespace)]
     try:
@@ -213,7 +210,8 @@ def _grant_access(
             f"the API server shortened the sign-in, which ends at {until}. To allow more, raise the API server's "
             "--service-account-max-token-expiration."
         )
-    return code, f'"{device}" gets access as {" and ".join(roles)} in {", ".join(namespaces)} until {until}.'
+    summary = f'"{device}" gets access as {" and ".join(roles)} in {", ".join(namespaces)} until {until}.'
+    return code, "\n".join([summary, *(f"As {role}, it can {role.allows}." for role in roles)])
 
 
 def _device_of(obj: KubeObject) -> str:

@@ -3,27 +3,24 @@
 The names and docstrings of the models and their fields appear in the OpenAPI description.
 """
 
-import re
-from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Annotated, Any, Final, Self
 
 from pydantic import BaseModel, ConfigDict, Field, ValidationError
 from pydantic.alias_generators import to_camel
 
 from homelab_api.conditions import sanitize_message
-from homelab_api.meta import abbreviate, parse_duration
+from homelab_api.meta import abbreviate
 from homelab_autoscaler.actions.errors import InvalidInputError
-from homelab_autoscaler.actions.times import parse_future_time
+from homelab_autoscaler.actions.times import parse_end
 from homelab_autoscaler.util.time_zones import load_zone
 
 if TYPE_CHECKING:
-    from datetime import timedelta
+    from datetime import datetime, timedelta
     from zoneinfo import ZoneInfo
 
 
 MAX_REASON_LENGTH: Final = 120
 """Leaves room for the user's name in the 200 characters that a condition quotes."""
-_LOCAL_TIME: Final = re.compile(r"(\d{4}-\d\d-\d\d[T ])?\d?\d:\d\d(:\d\d)?")
 _CONTROL_CHARACTERS: Final = r"\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069"
 """Includes those that change the direction of text, which could disguise the name that follows a reason."""
 
@@ -82,39 +79,13 @@ class ActionBody(BaseModel):
 
 class _TimedBody(ActionBody):
     duration: Annotated[ShortText | None, Field(alias="for")] = None
-    """A duration, such as 90m or 4h. Do not combine it with `until`."""
+    """A duration, such as 90m or 3 hours. Do not combine it with `until`."""
     until: ShortText | None = None
-    """An RFC 3339 timestamp. With `timeZone`, also a local time, such as 18:00 or 2026-12-24T18:00."""
+    """An RFC 3339 timestamp. With `timeZone`, also a local time, such as 18:00, 7am or tomorrow 07:00."""
 
     def end(self, now: datetime, max_ahead: timedelta) -> datetime | None:
         """Return the time that `for` or `until` sets, or None without them. Raises InvalidInputError."""
-        if self.duration is not None and self.until is not None:
-            raise InvalidInputError("until", "cannot be combined with `for`. Remove one of them.")
-        if self.until is not None:
-            return parse_future_time("until", self._with_offset(self.until.strip()), now, max_ahead, self.zone)
-        if self.duration is None:
-            return None
-        try:
-            parse_duration(self.duration)
-        except ValueError as error:
-            raise InvalidInputError("for", str(error)) from None
-        return parse_future_time("for", self.duration, now, max_ahead)
-
-    def _with_offset(self, text: str) -> str:
-        """Add the UTC offset to a local date and time. Of a time that occurs twice, choose the later one."""
-        local_time, zone = _LOCAL_TIME.fullmatch(text), self.zone
-        if local_time is None:
-            return text
-        if zone is None:
-            raise InvalidInputError("until", f'"{text}" has no time zone. Add a UTC offset, or set `timeZone`.')
-        try:
-            local = datetime.fromisoformat(text).replace(tzinfo=zone, fold=1)
-            exists = local.astimezone(UTC).astimezone(zone) == local
-        except ValueError, OverflowError:
-            return text  # A time of day, or an invalid date that the caller reports.
-        if not exists:
-            raise InvalidInputError("until", f"{text} is skipped by daylight saving time in {zone}. Use another time.")
-        return local.isoformat()
+        return parse_end(self.duration, self.until, now, max_ahead, self.zone, prefix="", needs_offset=not self.zone)
 
 
 class ModeBody(_TimedBody):

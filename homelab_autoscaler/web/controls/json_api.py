@@ -9,7 +9,8 @@ from typing import Literal
 from aiohttp import web
 
 from homelab_autoscaler.views.base import JsonView
-from homelab_autoscaler.web.controls.runner import ActionCall, ActionRunner, PodPreview
+from homelab_autoscaler.web.controls.preview import PodPreview
+from homelab_autoscaler.web.controls.runner import ActionCall, ActionRunner
 from homelab_autoscaler.web.visibility import RequestError
 
 
@@ -38,8 +39,9 @@ class ActionPreview(JsonView):
 
 async def preview_action(runner: ActionRunner, call: ActionCall, _: web.Request) -> ActionPreview:
     """Return what the action would do. Raises RequestError."""
-    target, offer, pods = await asyncio.to_thread(runner.preview, call)
-    return ActionPreview(effect=offer.effect, pods=pods, revision=target.revision)
+    preview = await asyncio.to_thread(runner.preview, call)
+    effect = f"{preview.forecast} {preview.offer.change}".strip()
+    return ActionPreview(effect=effect, pods=preview.pods, revision=preview.revision)
 
 
 async def post_action(runner: ActionRunner, call: ActionCall, request: web.Request) -> ActionResult:

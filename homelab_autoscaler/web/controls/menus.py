@@ -1,11 +1,14 @@
-"""Builds the menu of a machine, a schedule or a pool from the actions that are possible and that the user may use."""
+"""Builds the menu of a machine, a schedule or a pool: the actions that a user can use, and the reasons for the rest."""
 
 from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import quote, urlencode
 
+from homelab_autoscaler.actions.access import Action, required_roles
 from homelab_autoscaler.slot.requests import Mode
 from homelab_autoscaler.views.machine import group_by_slot
-from homelab_autoscaler.web.controls.table import CONTROLS, Control, Offer
+from homelab_autoscaler.views.operator import OperatorStatus
+from homelab_autoscaler.web.controls.offers import NotOffered, Offer
+from homelab_autoscaler.web.controls.table import CONTROLS, Control
 from homelab_autoscaler.web.controls.targets import MachineTarget, PoolTarget, ScheduleTarget, Target
 from homelab_autoscaler.web.urls import DASHBOARD
 
@@ -27,54 +30,84 @@ class Entry(NamedTuple):
 
 
 class Section(NamedTuple):
-    """The entries of one action. `title` is empty if there is only one entry."""
+    """The entries of one action. If the user cannot use the action now, there are none, and `reason` says why."""
 
+    action: Action
     title: str
-    entries: tuple[Entry, ...]
-    subcommand: str
+    entries: tuple[Entry, ...] = ()
+    reason: str = ""
 
 
 class Menu(NamedTuple):
-    """The actions that a user can use now. `name` is that of their target."""
+    """The actions on a target. `name` is that of the target."""
 
     name: str
     sections: tuple[Section, ...]
 
     @property
-    def modes(self) -> dict[str, Section]:
-        """The sections of a machine's three-way control, by mode."""
-        return {section.subcommand: section for section in self.sections if section.subcommand in tuple(Mode)}
+    def modes(self) -> list[Section]:
+        """The sections of a machine's three-way control."""
+        return [section for section in self.sections if section.action in tuple(Mode)]
+
+    @property
+    def others(self) -> list[Section]:
+        """The sections that are not modes."""
+        return [section for section in self.sections if section.action not in tuple(Mode)]
+
+    def find(self, action: str) -> Section | None:
+        """Return the section of an action, or None."""
+        return next((section for section in self.sections if section.action == action), None)
 
     def not_covered(self, suggestions: Iterable[Suggestion]) -> list[Suggestion]:
         """Return the suggestions of an explanation for which the menu has no entry."""
-        covered = {section.subcommand for section in self.sections}
+        covered = {section.action for section in self.sections if section.entries}
         return [suggestion for suggestion in suggestions if suggestion.subcommand not in covered]
 
 
-def build_menu(user: User, target: Target, back: str = "") -> Menu | None:
+def build_menu(user: User, target: Target, operator: OperatorStatus, back: str = "") -> Menu | None:
     """Return the target's menu, or None if it would be empty. A machine's menu includes its schedule's actions.
 
     Args:
-        user: The user who sees the menu.
+        user: The user who sees the menu. Without sign-in, there is no menu.
         target: What the actions apply to.
+        operator: Tells a denied permission from one that could not be checked.
         back: The machine whose page to return to after an action. Empty returns to the overview.
     """
+    if not user.name:
+        return None
     targets: list[Target] = [target]
     if isinstance(target, MachineTarget) and target.schedule:
         targets.append(target.schedule)
-    sections = tuple(
-        _section(one, control, offer, back)
-        for one in targets
-        for control in CONTROLS
-        if isinstance(one, control.target)
-        and isinstance(offer := control.offer(one), Offer)
-        and user.may(control.action, one.obj, one.at)
+    offers = (
+        (one, control, control.offer(one)) for one in targets for control in CONTROLS if isinstance(one, control.target)
     )
-    return Menu(target.obj.name, sections) if sections else None
+    sections = []
+    for one, control, offer in offers:
+        if isinstance(offer, NotOffered):
+            reason = f"{one.noun.capitalize()} {one.obj.name} {offer.text}."
+            sections += [Section(control.action, control.label, reason=reason)] if offer.is_expected else []
+        elif user.may(control.action, one.obj, one.at):
+            sections.append(_section(one, control, offer, back))
+        else:
+            reason = describe_denial(control.action, one, operator)
+            sections.append(Section(control.action, offer.label or control.label, reason=reason))
+    return Menu(target.obj.name, tuple(sections)) if sections else None
+
+
+def describe_denial(action: Action, target: Target, operator: OperatorStatus) -> str:
+    """Return why a user may not use an action, and what helps."""
+    if operator is OperatorStatus.NO_ANSWER:
+        return "Your permissions may not have been checked, because the cluster does not answer. Try again later."
+    roles = required_roles(action, target.obj, target.at)
+    if not roles:
+        return "Your roles do not allow this. Ask an administrator."
+    is_kept_off = isinstance(target, MachineTarget) and target.stored.off and action in {Action.ON, Action.AUTO}
+    subject = "While the machine is set to Off, this" if is_kept_off else "This"
+    return f"{subject} needs the role {' and the role '.join(roles)}. Ask an administrator."
 
 
 def overview_menus(
-    user: User, snapshot: PoolSnapshot, states: ScheduleStateCache
+    user: User, snapshot: PoolSnapshot, states: ScheduleStateCache, operator: OperatorStatus
 ) -> dict[tuple[type, str, str], Menu | None]:
     """Return the menus of the overview by (target type, namespace, name)."""
     if not user.name:
@@ -86,7 +119,7 @@ def overview_menus(
     targets += [
         ScheduleTarget(one, states.get(one, at), None, at) for one in snapshot.schedules if not one.spec.slot_ref
     ]
-    return {(type(one), one.obj.namespace, one.obj.name): build_menu(user, one) for one in targets}
+    return {(type(one), one.obj.namespace, one.obj.name): build_menu(user, one, operator) for one in targets}
 
 
 def action_url(control: Control[Any, Any], namespace: str, name: str, query: dict[str, str]) -> str:
@@ -97,10 +130,10 @@ def action_url(control: Control[Any, Any], namespace: str, name: str, query: dic
 
 
 def _section(target: Target, control: Control[Any, Any], offer: Offer, back: str) -> Section:
-    entries = []
+    entries, title = [], offer.label or control.label
     for choice in offer.choices or control.choices:
         fields = None if offer.removes else choice.fields  # An action that removes pods always asks first.
         query = {"back": back} if fields is None else {**fields, "revision": target.revision, "back": back}
         url = action_url(control, target.obj.namespace, target.obj.name, query)
-        entries.append(Entry(choice.label or offer.label, url, is_immediate=fields is not None))
-    return Section(offer.label if len(entries) > 1 else "", tuple(entries), control.subcommand)
+        entries.append(Entry(choice.label or title, url, is_immediate=fields is not None))
+    return Section(control.action, title, tuple(entries))

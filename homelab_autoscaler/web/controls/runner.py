@@ -1,7 +1,6 @@
 """Previews and performs actions for a user. Forms and JSON requests share this code."""
 
 import threading
-from dataclasses import dataclass
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -9,7 +8,6 @@ import structlog
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import abbreviate
-from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.errors import ActionError, InvalidInputError
 from homelab_autoscaler.runtime import ApiError
@@ -17,16 +15,18 @@ from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.runtime.errors import DeadlineExceededError, ForbiddenError, InvalidError
 from homelab_autoscaler.runtime.recorder.correlator import LruTable
 from homelab_autoscaler.util.time_zones import zone_or_utc
-from homelab_autoscaler.views.base import JsonView
+from homelab_autoscaler.util.user_names import display_name
 from homelab_autoscaler.views.snapshot import snapshot_from_cache
 from homelab_autoscaler.views.text import sentence
-from homelab_autoscaler.web.controls.table import Control, NotOffered, Offer
-from homelab_autoscaler.web.controls.targets import ScheduleTarget
+from homelab_autoscaler.web.controls.menus import describe_denial
+from homelab_autoscaler.web.controls.offers import NotOffered, Offer
+from homelab_autoscaler.web.controls.preview import Preview, build_preview
 from homelab_autoscaler.web.visibility import RequestError, not_found, visible_namespace
 
 if TYPE_CHECKING:
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
     from homelab_autoscaler.web.auth import User
+    from homelab_autoscaler.web.controls.table import Control
     from homelab_autoscaler.web.controls.targets import Target
     from homelab_autoscaler.web.source import DataSource
 
@@ -54,26 +54,6 @@ class ActionCall(NamedTuple):
     name: str
 
 
-@dataclass(frozen=True, slots=True)
-class PodPreview(JsonView):
-    """The pods that an action would remove."""
-
-    names: tuple[str, ...]
-    """NAMESPACE/NAME of the pods in the namespaces where the user may list pods."""
-    hidden: int
-    """The number of the other pods."""
-    incomplete: str
-    """Why there may be even more pods. Empty if there are none."""
-
-
-class Preview(NamedTuple):
-    """What an action would do now. `pods` is None if it removes no pods."""
-
-    target: Target
-    offer: Offer
-    pods: PodPreview | None
-
-
 class _Result(NamedTuple):
     outcome: Outcome
     at: float
@@ -92,13 +72,9 @@ class ActionRunner:
         """Return what the action would do, or raise RequestError."""
         try:
             with time_limit(self._source.clock, _TIME_LIMIT):
-                target = self._authorize(call, self._find(call))
-                offer = _require_offer(call, target)
-                slot = target.slot if isinstance(target, ScheduleTarget) else target.obj
-                removes_none = isinstance(slot, Node) and slot.spec.probe
-                return Preview(target, offer, None if removes_none else self._preview_pods(call.user, offer))
+                return self._preview(call, self._authorize(call, self._find(call)))
         except _FAILURES as error:
-            raise _as_request_error(error) from error
+            raise _as_request_error(error, call.name) from error
 
     def perform(self, call: ActionCall, values: object) -> Outcome:
         """Perform the action with the decoded request body, and record the result. Raises RequestError."""
@@ -109,7 +85,7 @@ class ActionRunner:
             with lock, time_limit(self._source.clock, _TIME_LIMIT):
                 return self._run_once(call, target, values, results)
         except _FAILURES as error:
-            rejection = _as_request_error(error)
+            rejection = _as_request_error(error, call.name)
             self._record(call, target, str(rejection), is_rejected=True)
             raise rejection from error
 
@@ -118,22 +94,27 @@ class ActionRunner:
         target = self._authorize(call, cached)
         body = control.body.parse(values)
         key = (user.key, control.path, target.obj.uid, body)
-        if body.revision not in {None, target.revision}:
-            earlier = results.get(key)
+        earlier = results.get(key)
+        # A button has the target's revision, and a form has that of its preview.
+        if body.revision not in {None, target.revision} and not self._is_confirmed(call, target, body.revision):
             if earlier is not None and clock.monotonic() - earlier.at < _REPEAT_SECONDS:
                 return earlier.outcome
+            _require_offer(call, target)
             raise ActionError(
                 f"nothing was changed, because {target.noun} {call.name} has changed since it was shown to you. "
-                "Check its current state, and try again."
+                "Check what the action does now, and try again."
             )
         _require_offer(call, target)
         with user.actor(body.zone or zone_or_utc(target.zone)) as actor:
             outcome = control.run(actor, user, target, body)
-        outcome.warn(self._source.data_status().operator_stopped)
         results.put(key, _Result(outcome, clock.monotonic()))
         self._record(call, target, "; ".join(outcome.messages), is_rejected=False)
         self._wait_for_cache(call, target.revision)
         return outcome
+
+    def _is_confirmed(self, call: ActionCall, target: Target, revision: str | None) -> bool:
+        """Return whether a preview with this revision still says what the action does."""
+        return isinstance(call.control.offer(target), Offer) and self._preview(call, target).revision == revision
 
     def _find(self, call: ActionCall) -> Target:
         snapshot = visible_namespace(self._source, call.user, call.namespace)
@@ -152,21 +133,18 @@ class ActionRunner:
             target = cached.read_again(self._source.client)
             if user.may(control.action, target.obj, target.at):
                 return target
+        reason = describe_denial(control.action, cached, self._source.data_status().operator)
         denial = (
-            f'User "{user.name}" may not use the action "{control.action}" on {cached.noun} {call.name}. Ask an '
-            "administrator for a role that allows it."
+            f'User "{display_name(user.name)}" may not use the action "{control.action}" on {cached.noun} {call.name}. '
+            f"{reason}"
         )
         read_only = "This web UI is read-only. Run `homelab-autoscaler dashboard` and open its URL, or set up sign-in."
         raise RequestError(HTTPStatus.FORBIDDEN, denial if user.name else read_only)
 
-    def _preview_pods(self, user: User, offer: Offer) -> PodPreview | None:
-        if offer.removes is None:
-            return None
-        pods = offer.removes(Actor(self._source.client, self._source.clock))
-        if pods.names is None:
-            return PodPreview((), 0, "you may not list pods")
-        names = tuple(name for name in pods.names if user.may_list_pods(name.partition("/")[0]))
-        return PodPreview(names, len(pods.names) - len(names), pods.incomplete)
+    def _preview(self, call: ActionCall, target: Target) -> Preview:
+        source, offer = self._source, _require_offer(call, target)
+        reader = Actor(source.client, source.clock)
+        return build_preview(call.user, target, offer, source.data_status().operator, reader)
 
     def _record(self, call: ActionCall, target: Target | None, result: str, *, is_rejected: bool) -> None:
         user, action, recorder = call.user.name, call.control.action, self._source.recorder
@@ -181,7 +159,7 @@ class ActionRunner:
         )
         if recorder is None or target is None or not user:
             return
-        message = f'User {sanitize_message(user)} requested the action "{action}" in the web UI: {result}'
+        message = f'User {sanitize_message(display_name(user))} requested the action "{action}" in the web UI: {result}'
         if is_rejected:
             recorder.event(
                 target.obj, "Warning", "ActionRejected", message, dedupe=(user,), dedupe_window=_REJECTION_SECONDS
@@ -208,7 +186,7 @@ def _require_offer(call: ActionCall, target: Target) -> Offer:
     return offer
 
 
-def _as_request_error(error: Exception) -> RequestError:
+def _as_request_error(error: Exception, name: str) -> RequestError:
     text = sanitize_message(error.message if isinstance(error, ApiError) else str(error))
     match error:
         case RequestError():
@@ -216,7 +194,7 @@ def _as_request_error(error: Exception) -> RequestError:
         case InvalidInputError():
             return RequestError(HTTPStatus.UNPROCESSABLE_ENTITY, text, error.field)
         case ActionError():
-            return RequestError(HTTPStatus.CONFLICT, sentence(text))
+            return RequestError(HTTPStatus.CONFLICT, sentence(text, name))
         case ForbiddenError() | InvalidError():
             return RequestError(HTTPStatus.FORBIDDEN, f"The API server denied the request: {text}")
         case ApiError(status=HTTPStatus.UNAUTHORIZED | HTTPStatus.NOT_FOUND | HTTPStatus.CONFLICT):

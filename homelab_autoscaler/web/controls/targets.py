@@ -27,7 +27,8 @@ if TYPE_CHECKING:
 _REVISION_LENGTH: Final = 16
 
 
-def _digest(*state: object) -> str:
+def digest(*state: object) -> str:
+    """Return a short text that changes whenever the representation of `state` does."""
     return hashlib.sha256(repr(state).encode()).hexdigest()[:_REVISION_LENGTH]
 
 
@@ -44,7 +45,7 @@ class ScheduleTarget:
 
     obj: ScheduledMachine
     state: ScheduleState
-    slot: Node | None
+    machine: MachineObjects | None
     at: datetime
 
     @classmethod
@@ -53,9 +54,8 @@ class ScheduleTarget:
         schedule = next((one for one in snapshot.schedules if (one.namespace, one.name) == (namespace, name)), None)
         if schedule is None:
             return None
-        slot_name = schedule.spec.slot_ref.name if schedule.spec.slot_ref else None
-        slot = next((one for one in snapshot.slots if (one.namespace, one.name) == (namespace, slot_name)), None)
-        return cls(schedule, states.get(schedule, snapshot.at), slot, snapshot.at)
+        machine = find_machine(snapshot, namespace, schedule.spec.slot_ref.name) if schedule.spec.slot_ref else None
+        return cls(schedule, states.get(schedule, snapshot.at), machine, snapshot.at)
 
     def read_again(self, client: Client) -> Self:
         """Return the target as the API server has it now."""
@@ -67,13 +67,18 @@ class ScheduleTarget:
         return replace(self, obj=schedule, state=evaluate_schedule(schedule, self.at))
 
     @property
+    def slot(self) -> Node | None:
+        """The slot, or None for a Cluster API machine."""
+        return self.machine.slot if self.machine else None
+
+    @property
     def revision(self) -> str:
         """Changes whenever an action on the target would have a different effect."""
         schedule, node = self.obj, self.obj.status.node_ref
         override = schedule.metadata.annotations.get(ANNOTATION_OVERRIDE)
         reclaim = (is_capi_reclaimed(schedule), schedule.metadata.annotations.get(ANNOTATION_RECLAIM_DISABLED))
         window = (self.state.in_window, self.state.change, self.is_open_only_by_override)
-        return _digest(schedule.uid, override, window, schedule.spec.slot_ref, node and node.uid, reclaim)
+        return digest(schedule.uid, override, window, schedule.spec.slot_ref, node and node.uid, reclaim)
 
     @property
     def is_open_only_by_override(self) -> bool:
@@ -101,7 +106,7 @@ class MachineTarget:
     def of(cls, objects: MachineObjects, states: ScheduleStateCache) -> Self:
         """Return the target for a slot's objects."""
         schedule, at = effective_schedule(objects.schedules), objects.at
-        return cls(objects, ScheduleTarget(schedule, states.get(schedule, at), objects.slot, at) if schedule else None)
+        return cls(objects, ScheduleTarget(schedule, states.get(schedule, at), objects, at) if schedule else None)
 
     @classmethod
     def find(cls, snapshot: PoolSnapshot, namespace: str, name: str, states: ScheduleStateCache) -> Self | None:
@@ -150,7 +155,7 @@ class MachineTarget:
     def revision(self) -> str:
         """Changes whenever an action on the target would have a different effect."""
         claim, reclaim, stored = self.claim, self.objects.reclaim, self.stored
-        return _digest(
+        return digest(
             self.obj.uid,
             claim and claim.uid,
             # The entries of `run` change all the time.
@@ -194,7 +199,7 @@ class PoolTarget:
     @property
     def revision(self) -> str:
         """Changes whenever an action on the target would have a different effect."""
-        return _digest(self.obj.uid, self.obj.metadata.annotations.get(Freeze.annotation))
+        return digest(self.obj.uid, self.obj.metadata.annotations.get(Freeze.annotation))
 
     @property
     def zone(self) -> str:
@@ -203,3 +208,10 @@ class PoolTarget:
 
 
 type Target = MachineTarget | ScheduleTarget | PoolTarget
+
+
+def slot_of(target: Target) -> Node | None:
+    """Return the slot that an action on the target affects, or None for a pool or a Cluster API machine."""
+    if isinstance(target, ScheduleTarget):
+        return target.slot
+    return target.obj if isinstance(target, MachineTarget) else None

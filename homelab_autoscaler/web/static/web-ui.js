@@ -25,6 +25,7 @@ const formats = {
   relative,
   clock: clock.format,
   deadline: (at) => relative(at).match(/^in .*/)?.[0].replace("in", "within") ?? "now",
+  due: (at) => relative(at).match(/^in .*/)?.[0] ?? "now",
 };
 
 function localize(root) {
@@ -50,18 +51,20 @@ function parse(html) {
 const postponed = new WeakMap();
 
 // Updates only the nodes that differ, to keep the focus, the selection and a screen reader's position.
-function patch(old, fresh) {
+export function patch(old, fresh) {
   if (old.matches?.(".menu:has([open])")) return postponed.set(old, fresh);
   postponed.delete(old);
+  if (old.matches?.(".technical") && fresh.matches?.(".technical")) fresh.open = old.open;
   if (old.isEqualNode(fresh)) return;
   if (!old.tagName || old.tagName !== fresh.tagName) return old.replaceWith(fresh);
   for (const name of old.getAttributeNames()) if (!fresh.hasAttribute(name)) old.removeAttribute(name);
   for (const { name, value } of fresh.attributes) old.setAttribute(name, value);
+  if (old.localName === "machine-history") return; // It loads its own content.
   patchChildren(old, [...fresh.childNodes]);
 }
 
 // Pairs elements by their id, and other nodes by their order. A row therefore stays when another is added or removed.
-function patchChildren(parent, freshChildren) {
+export function patchChildren(parent, freshChildren) {
   const freshIds = new Set(freshChildren.map((child) => child.id));
   for (const child of [...parent.children]) if (child.id && !freshIds.has(child.id)) child.remove();
   const byId = new Map([...parent.children].map((child) => [child.id, child]));
@@ -119,7 +122,7 @@ async function apply({ instance, number, parts }, loaded) {
   if (loaded || (instance === shown.instance && number <= Number(shown.number))) return;
   if (shown.row) {
     // This is the page of one machine. It is not updated from fragments.
-    if (!parts || shown.row in parts || parts.events || parts.data_warning || parts.power_cuts) await load();
+    if (!parts || shown.row in parts || parts.events || parts.data_warning || parts.freezes || parts.power_cuts) await load();
   } else if (parts && instance === shown.instance && number === Number(shown.number) + 1) {
     for (const [id, html] of Object.entries(parts)) patch(document.getElementById(id), parse(html).firstElementChild);
     shown.number = number;
@@ -135,7 +138,7 @@ function setBadge(text, className) {
 
 // Does not wait for the next request, which may take until its timeout to fail.
 function leaveLive(className) {
-  if (badge.className === "connected") setBadge("Reconnecting…", className);
+  if (badge.matches(".connected, .paused")) setBadge("Reconnecting…", className);
 }
 
 let updateQueue = Promise.resolve();
@@ -155,7 +158,9 @@ function enqueueUpdate(change) {
       filterMachines();
       failed = false;
       document.body.classList.remove("unreachable");
-      if (change) setBadge("Live", "connected");
+      const warning = main.querySelector("[data-badge]")?.dataset.badge;
+      if (warning) setBadge(warning, "paused");
+      else if (change) setBadge("Live", "connected");
       else setBadge("Reloading every 15 s", "");
     } catch {
       failed = true;
@@ -236,6 +241,7 @@ function closeMenu() {
 
 function onMenuToggle({ target }) {
   const menu = target.closest(".menu");
+  if (!menu) return;
   if (target.open) target.lastElementChild.scrollIntoView({ block: "nearest" });
   else if (postponed.has(menu)) patch(menu, postponed.get(menu));
 }
@@ -288,7 +294,14 @@ function useLocalTimeZone() {
   }
 }
 
+// A form takes either a duration or a time.
+function clearOtherEnd({ target }) {
+  const other = target.form?.querySelector(`input[name=${{ for: "until", until: "for" }[target.name]}]`);
+  if (other && target.value) other.value = "";
+}
+
 main.addEventListener("input", filterMachines);
+main.addEventListener("input", clearOtherEnd);
 main.addEventListener("toggle", onMenuToggle, true);
 document.getElementById("act")?.addEventListener("submit", submitInPlace);
 document.addEventListener("keydown", ({ key }) => key === "Escape" && closeMenu());

@@ -8,6 +8,7 @@ from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.views.detail import MachineDetailReader
 from homelab_autoscaler.views.machine import find_machine
+from homelab_autoscaler.views.operator import OperatorStatus
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
 from homelab_autoscaler.web.rendering import render
 from homelab_autoscaler.web.source import DataStatus
@@ -31,6 +32,5 @@ def doctor(cluster, name="m"):
 
 
 def machine_page(cluster):
-    return str(
-        render("machine", "page", web_detail(cluster), [], DataStatus(None, (), (), ""), cluster.time.now(), None)
-    )
+    status = DataStatus(None, (), (), OperatorStatus.RUNNING)
+    return str(render("machine", "page", web_detail(cluster), [], status, cluster.time.now(), None))

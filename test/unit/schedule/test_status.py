@@ -152,6 +152,11 @@ STATES = {
         *("Disabled ScheduleDisabled", "False EmergencyReclaimDisabledSchedule", "True ScheduleDisabled"),
         "the schedule is disabled. To enable it, set spec.schedule.enabled to true",
     ),
+    "disabled by the reclaim of a slot": (
+        {"schedule": DISABLED, "metadata": BY_RECLAIM, "observed": ObservedMachine(reclaimed=True)},
+        *("Disabled ScheduleDisabled", "False EmergencyReclaimDisabledSchedule", "True ScheduleDisabled"),
+        "the schedule is disabled while its machine is reclaimed. To enable it, return the machine",
+    ),
     "day off": (
         {"schedule": {"exceptions": [{"from": "2026-03-04"}]}},
         *("Inactive ScheduleInactive", "False ExceptionDay", "True ScheduleInactive"),
