@@ -9,7 +9,13 @@ check_drop_in() {
     return
   fi
   # Some appliances keep their settings on a file system that cannot have executable files.
-  interpreter=$(sed -n 's/^#!//p; q' "$1")
+  interpreter=$(sed -n "s/^$(printf '\357\273\277')//; s/^#!//p; q" "$1") # The file may have a byte order mark.
+  case $interpreter in *"$(printf '\r')")
+    # A shell would take each carriage return for part of a word, and the script could then miss what it looks for.
+    echo "unknown: $1 has Windows line endings (CRLF). Save it with Unix line endings (LF)"
+    return
+    ;;
+  esac
   answer=$({ $interpreter "$@" || echo failed; } | head -c 1000)
   case $answer in
     idle) ;;

@@ -67,7 +67,7 @@ check_commands() {
       return read_proc(p, "stat") ~ /\) [RD] /
     }
     function is_ignored(program) {  # The kernel keeps only 15 characters of a name.
-      return index(ignored, ":" program (length(program) < 15 ? ":" : ""))
+      return index(ignored, ":" tolower(program) (length(program) < 15 ? ":" : ""))
     }
     function is_working(p) {
       if (is_ignored(name[p])) return 0
@@ -168,6 +168,6 @@ name_users() {
   sort -u | while read -r uid text; do
     [ -n "$uid" ] || continue
     user=$(getent passwd "$uid" | cut -d : -f 1)
-    case $ignored_users in *":${user:-$uid}:"*) ;; *) printf '%s\n' "${user:-user $uid} $text" ;; esac
+    case $ignored_users in *":${user:-$uid}:"* | *":$uid:"*) ;; *) printf '%s\n' "${user:-user $uid} $text" ;; esac
   done
 }

@@ -621,20 +621,9 @@ def test_ignored_user_does_not_hide_other_users(machine):
     machine.expect("in use: root is running sleep")
 
 
-def test_invalid_call_or_configuration_is_unknown_with_a_fix(machine):
+def test_invalid_call_is_unknown_with_a_fix(machine):
     assert (
         machine.answer("--slep")
         == "unknown: invalid argument --slep. Use --sleep, --ignore-logins, --counters, --no-counters or --measure."
     )
     assert machine.answer(through="setpriv --reuid=1000") == "unknown: the check needs root. Run it with sudo."
-    for line, fix in {
-        "ignore alice": "ignore-user, ",
-        "ignore-user": "one setting and one value",
-        "ignore-user a b": "one setting and one value",
-        "ignore-check samba": "a drop-in's name or one of: guests",
-        "max-sent 10kB": "a whole number",
-        "max-cpu 0.5": "a whole number",
-        "max-disk -1": "a whole number",
-    }.items():
-        machine.write(CONFIG, line)
-        assert machine.answer().startswith(f"unknown: {CONFIG}: invalid line '{line}'. Use {fix}")

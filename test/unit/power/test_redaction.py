@@ -69,7 +69,7 @@ def test_explanation_of_a_vendor_is_quoted_in_full(expected):
         "the CPU load is 180% of a core (activity.conf: max-cpu 50)",
         "Run: chown root /etc/homelab-autoscaler/activity.d/jellyfin",
         "Run: chown root /volume1/.homelab-autoscaler/activity.d/10-s3sync.sh",
-        "/boot/config/homelab-autoscaler/activity.conf: invalid line 'max-sent 10kB'",
+        "/boot/config/homelab-autoscaler/activity.conf: cannot understand 'max-sent 10kb' in line 3",
     ],
 )
 def test_reason_of_an_activity_check_keeps_ordinary_names(reason):
