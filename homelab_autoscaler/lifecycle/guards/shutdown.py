@@ -63,7 +63,7 @@ def adoptable(inputs: GuardInput) -> Delay | None:
 def never_used(inputs: GuardInput) -> Delay | None:
     """Give users time to react before the first shutdown of a machine that was never claimed."""
     snapshot = inputs.snapshot
-    if not _is_new_slot(snapshot) or inputs.job is not None or snapshot.group is None:
+    if not _is_new_slot(snapshot) or inputs.job is not None or snapshot.group is None or snapshot.freeze:
         return None
     if not snapshot.is_running or holds.kept_until(snapshot):
         return None

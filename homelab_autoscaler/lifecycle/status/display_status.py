@@ -117,8 +117,7 @@ def _describe_by_claim(snapshot: SlotSnapshot, conditions: Sequence[Condition], 
 def _describe_silent(snapshot: SlotSnapshot) -> Display | None:
     """Return the status of a machine that does not respond, or None if its claim or its shutdown decides."""
     boot, claim = snapshot.boot, snapshot.live_claim
-    is_confirmed_off = boot.state is State.OFF and boot.command.is_stopping and not snapshot.has_unrecorded_boot
-    if snapshot.is_running and not is_confirmed_off:
+    if not _seems_off(snapshot):
         return None
     if _is_woken(snapshot) and boot.has_failed_boot:
         return Display(DisplayStatus.PROBLEM, silence.describe_failed_boot(snapshot))
@@ -127,6 +126,13 @@ def _describe_silent(snapshot: SlotSnapshot) -> Display | None:
     if snapshot.awaits_boot:
         return Display(DisplayStatus.STARTING, "")
     return None if snapshot.is_assumed_on else _describe_unrequested_silence(snapshot)
+
+
+def _seems_off(snapshot: SlotSnapshot) -> bool:
+    """Return whether the machine does not respond, or its power-off is confirmed although its Node is still Ready."""
+    boot = snapshot.boot
+    is_confirmed_off = boot.state is State.OFF and boot.command.is_stopping and not snapshot.has_unrecorded_boot
+    return is_confirmed_off or not snapshot.is_running
 
 
 def _describe_unrequested_silence(snapshot: SlotSnapshot) -> Display:
@@ -189,7 +195,7 @@ def _describe_startup(snapshot: SlotSnapshot, conditions: Sequence[Condition], s
     inputs, claim, node = snapshot.decision_input(), snapshot.owning_claim, snapshot.node
     is_pending = inputs.claim_kind is ClaimKind.PENDING
     if is_pending and inputs.shutdown_in_flight:
-        return Display(DisplayStatus.STOPPING, "shutting down, and starts again afterwards")
+        return _describe_startup_after_shutdown(snapshot)
     if _has_stayed_unusable(snapshot, settings):
         return Display(DisplayStatus.PROBLEM, "it does not become usable")  # The condition Waiting names the fix.
     if snapshot.power is PowerState.ON:
@@ -202,6 +208,14 @@ def _describe_startup(snapshot: SlotSnapshot, conditions: Sequence[Condition], s
         return Display(DisplayStatus.STARTING, _why_unusable(snapshot, conditions))
     status = DisplayStatus.OFF if is_pending and not snapshot.awaits_boot else DisplayStatus.STARTING
     return Display(status, unanswered_wake(snapshot.slot, claim))
+
+
+def _describe_startup_after_shutdown(snapshot: SlotSnapshot) -> Display:
+    """A request does not change the status of a machine that was already shown as off."""
+    until = snapshot.settle_until()
+    if until is None or snapshot.is_assumed_on or not _seems_off(snapshot):
+        return Display(DisplayStatus.STOPPING, "shutting down, and starts again afterwards")
+    return Display(DisplayStatus.OFF, f"it has just been powered off, so its startup waits until {format_time(until)}")
 
 
 def _has_stayed_unusable(snapshot: SlotSnapshot, settings: Settings) -> bool:

@@ -13,15 +13,14 @@ from homelab_autoscaler.home_assistant.commands import MAX_COMMAND_AGE, Command,
 from homelab_autoscaler.home_assistant.devices import Control, HomeAssistantDevice
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.requests import Auto, Mode, StoredRequests, current_mode
-from homelab_autoscaler.views.operator import OPERATOR_STOPPED
 from kube_sandbox.apiserver import Fault
 
 
-def run(lab, cached, control, payload=b"ON", *, age=0, offers_off=True, warning=""):
+def run(lab, cached, control, payload=b"ON", *, age=0, offers_off=True):
     """Send a command to a device that was built from `cached`."""
     device, received_at = HomeAssistantDevice(cached, {}, {}, offers_off), lab.pool.clock.monotonic() - age
     command = Command.parse(device, control, payload, retained=False, received_at=received_at)
-    return CommandRunner(Actor(lab.pool.client, lab.pool.clock), timedelta(hours=1)).run(command, warning)
+    return CommandRunner(Actor(lab.pool.client, lab.pool.clock), timedelta(hours=1)).run(command)
 
 
 def mode_and_hours(lab):
@@ -89,13 +88,10 @@ def test_off_is_neither_set_nor_replaced_unless_it_is_offered(lab):
     assert mode_and_hours(lab) == ("off", None)
 
 
-def test_off_without_a_shutdown_says_so_even_after_the_warning_about_the_operator(lab):
-    startup = {"wakeOnLan": {"mac": "52:54:00:12:34:56"}}
-    spec = {"probe": {"tcpSocket": {"host": "192.0.2.51", "port": 445}}, "power": {"startup": startup}}
-    body = {"metadata": {"name": "nas", "labels": lab.slot.metadata.labels}, "spec": spec}
-    lab.pool.client.create_json(Node, body, lab.pool.namespace)
-    result = run(lab, lab.pool.slot("nas"), Control.MODE, b"off", warning=OPERATOR_STOPPED)
-    assert result.startswith(f'Done (Mode): {OPERATOR_STOPPED}; for nas, off only means "do not wake"')
+def test_result_without_an_operator_begins_with_that_and_says_what_was_stored(lab):
+    result = run(lab, lab.slot, Control.RECLAIM)
+    assert result.startswith(f"Done (Reclaim): nothing happens to {lab.machine} now, because ")
+    assert result.endswith(f"the reclaim of {lab.machine} is stored")
 
 
 def test_machine_that_has_just_lost_its_owner_is_not_reclaimed(lab):

@@ -17,16 +17,14 @@ from doc_snippets import code_blocks
 from harness.activity import replace_answer, start_with_activity_check
 from home_assistant_bridge import GUIDE, PASSWORDS, Observer, publish_release
 
-from homelab_api.core import Lease
 from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.modes import set_auto, set_off
 from homelab_autoscaler.home_assistant.discovery import Topics
-from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.views.operator import OPERATOR_STOPPED
+from homelab_autoscaler.views.operator import OperatorStatus
 
 pytestmark = [pytest.mark.home_assistant, pytest.mark.timeout(1500)]
 
@@ -378,21 +376,31 @@ def test_mode_off_that_is_not_offered_is_shown_but_cannot_be_changed(lab, home, 
     assert home.complaints() == []
 
 
-def test_stopped_operator_is_shown_until_it_runs_again(lab, home, start_bridge, request):
-    machine = lab.machine.replace("-", "_")
+def test_nothing_is_promised_while_the_operator_is_stopped_or_the_pool_is_frozen(lab, home, start_bridge):
+    machine, until = lab.machine.replace("-", "_"), partial(until_states, lab, home)
     operator, mode = f"binary_sensor.{machine}_operator", f"select.{machine}_mode"
-    reason, last_command = f"sensor.{machine}_reason", f"sensor.{machine}_last_command"
-    with closing(lab.manager(lease=LEADER_LEASE)):
-        request.addfinalizer(partial(lab.pool.client.delete, Lease, LEADER_LEASE, lab.pool.namespace))
+    status, reason, last_command = (f"sensor.{machine}_{name}" for name in ("status", "reason", "last_command"))
+    nothing_happens = f"Done (Mode): nothing happens to {lab.machine} now"
+    with closing(lab.manager()):
         start_bridge()
-        until_states(lab, home, {operator: "on", reason: "not requested"})
-    until_states(lab, home, {operator: "off", reason: OPERATOR_STOPPED})
+        until({operator: "on", reason: "not requested"})
+        home.turn("on", "switch.pool_pool_freeze")
+        until({"switch.pool_pool_freeze": "on"})
+        home.select("on", mode)
+        until({mode: "on"})
+        assert home.states()[last_command].startswith(f"{nothing_happens}: pool pool is frozen until")
+        home.select("auto", mode)
+        until({mode: "auto", reason: "not requested"})
+    until({operator: "off", status: "unknown", reason: OperatorStatus.STOPPED.warning})
+    home.turn("off", "switch.pool_pool_freeze")
+    until({"switch.pool_pool_freeze": "off"})
     home.select("on", mode)
-    until_states(lab, home, {mode: "on"})
-    assert home.states()[last_command].startswith(f"Done (Mode): {OPERATOR_STOPPED}")
+    until({mode: "on"})
+    assert home.states()[last_command].startswith(f"{nothing_happens}, because the operator is not running")
+    assert lab.commands == []
 
-    with closing(lab.manager(lease=LEADER_LEASE)):
-        until_states(lab, home, {operator: "on", f"sensor.{machine}_status": "On"})
+    with closing(lab.manager()):
+        until({operator: "on", status: "On"})
         assert home.states()[reason].startswith("requested by")
     assert home.complaints() == []
 
