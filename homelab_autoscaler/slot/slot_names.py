@@ -32,5 +32,5 @@ class SlotNames:
             problem = f"exists in several namespaces. Write NAMESPACE/{name}"
         else:
             hint = did_you_mean(name, (known for known in self._slots if ("/" in known) == ("/" in name)))
-            problem = f"does not exist. {hint or 'Use a name that `homelab-autoscaler status` lists'}"
+            problem = f"does not exist. {hint}".rstrip() + " Use a name that `homelab-autoscaler status` lists"
         return f'annotation {annotation}: slot "{name}" {problem}'

@@ -30,6 +30,7 @@ from homelab_autoscaler.install.roles import (
     pool_roles,
 )
 from homelab_autoscaler.util.sorting import natural_key
+from homelab_autoscaler.util.typed_text import fold
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator
@@ -170,6 +171,7 @@ def pool(
         # Write a template for the nodes with the label rack=cellar
         homelab-autoscaler manifests pool rack --from-nodes rack=cellar --power ipmi > rack.yaml
     """
+    name = fold(name)
     try:
         template = PowerMethod.parse(power).template()
     except ValueError as error:

@@ -23,6 +23,8 @@ from homelab_autoscaler.install.power_method import (
 )
 from homelab_autoscaler.power.ssh_commands import SUDO
 from homelab_autoscaler.util import yaml_text
+from homelab_autoscaler.util.mac_addresses import normalize_mac
+from homelab_autoscaler.util.typed_text import fold
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable
@@ -112,6 +114,8 @@ def convert(driver: str, name: str, text: str) -> Any:
         raise UsageError(f'{driver}.{name} must be one of {", ".join(schema["enum"])}, not "{text}"')
     if kind == "array":
         return text.split(",")
+    if name == "mac":
+        return normalize_mac(text) or text  # The API server's error for any other text has the fix.
     python_type, expected = _TYPES.get(kind, (str, "text"))
     try:
         value = yaml_text.load(text.encode()) if kind == "object" else text
@@ -128,6 +132,8 @@ def contradicts(driver: str, current: JsonObject, requested: JsonObject, prefix:
         if isinstance(value, dict):
             return contradicts(driver, current.get(name) or {}, value, f"{prefix}{name}.")
         actual = current.get(name, field_schema(driver, prefix + name).get("default"))
+        if name == "mac":
+            return normalize_mac(str(actual)) != value
         return actual not in (value, f"http://{value}", f"https://{value}", f"{SUDO}{value}")
 
     return any(differs(name, value) for name, value in requested.items())
@@ -144,6 +150,27 @@ def read_secret_file(path: str, what: str) -> str:
         raise UsageError(
             f"cannot read the file for {what}: {reason}. Give the path of a file with the value."
         ) from None
+
+
+def by_node[T](flag: str, texts: Iterable[str], parse: Callable[[str], T]) -> dict[str, T]:
+    """Return the values of a repeated `[NODE:]VALUE` flag by node name, where "" means all nodes.
+
+    Raises:
+        UsageError: `parse` has raised it or a ValueError, or one node has two values.
+    """
+    values: dict[str, T] = {}
+    for text in texts:
+        node, _, typed = text.replace("=", ":").rpartition(":")
+        try:
+            value = parse(typed)
+        except (UsageError, ValueError) as error:
+            raise UsageError(f"{flag}: {error}") from error
+        if (earlier := values.setdefault(fold(node), value)) != value:
+            raise UsageError(
+                f"{flag} has two values for {fold(node) or 'all machines'}: {earlier} and {value}. Give only one, or "
+                f"start each with its machine, as in {flag} NODE:{value}."
+            )
+    return values
 
 
 @dataclass(slots=True)
@@ -169,7 +196,7 @@ class _Assignment:
                 f"{flag} {target}: expected [NODE:]DRIVER.NAME=VALUE, for example {example}. "
                 f"The drivers are {', '.join(DRIVERS)}."
             )
-        return cls(flag, node, known_scope, name, value if flag == "--set" else read_secret_file(value, target))
+        return cls(flag, fold(node), known_scope, name, value if flag == "--set" else read_secret_file(value, target))
 
     @override
     def __str__(self) -> str:
@@ -184,15 +211,13 @@ class Flags:
     """
 
     def __init__(self, power: Iterable[str], settings: Iterable[str], secret_files: Iterable[str]) -> None:
-        self._methods: dict[str, PowerMethod] = {}
-        for text in power:
-            node, _, method = text.replace("=", ":").rpartition(":")
-            try:
-                self._methods[node] = PowerMethod.parse(method)
-            except ValueError as error:
-                raise UsageError(f"--power: {error}") from error
+        self._methods = by_node("--power", power, PowerMethod.parse)
         assignments = [_Assignment.parse("--set", text) for text in settings]
         assignments += [_Assignment.parse("--secret-file", text) for text in secret_files]
+        values: dict[tuple[str, str, str], str] = {}
+        for entry in assignments:
+            if values.setdefault((entry.node, entry.scope, entry.name), entry.value) != entry.value:
+                raise UsageError(f"{entry} has two values. Give only one, or start each with its machine and a colon.")
         # The most specific assignment comes last, so that it overrides the others.
         self._assignments = sorted(assignments, key=lambda entry: (bool(entry.node), entry.scope in _OPERATIONS))
 

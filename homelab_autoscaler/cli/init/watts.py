@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.quantity import parse_quantity, valid_quantities
 from homelab_autoscaler.cli.errors import UsageError
+from homelab_autoscaler.cli.init.answers import by_node
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -19,11 +20,7 @@ _GPU_RESOURCES: Final = ("nvidia.com/gpu", "amd.com/gpu")
 
 def parse_watts_flags(values: Iterable[str]) -> dict[str, float]:
     """Return the values of `--watts` by node name, where "" means all nodes. Raises UsageError."""
-    parts = (text.replace("=", ":").rpartition(":") for text in values)
-    try:
-        return {node: _parse_watts(watts) for node, _, watts in parts}
-    except UsageError as error:
-        raise UsageError(f"--watts: {error}") from error
+    return by_node("--watts", values, _parse_watts)
 
 
 def check_watts_names(watts: Iterable[str], machines: Sequence[str]) -> None:

@@ -10,17 +10,36 @@ from terminal import run_in_terminal
 
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.cli.errors import UsageError
-from homelab_autoscaler.cli.init.answers import Terminal, convert
+from homelab_autoscaler.cli.init.answers import Flags, Terminal, contradicts, convert
 from homelab_autoscaler.cli.init.machine import index_slots
 from homelab_autoscaler.cli.init.settings import DeviceForm, Session
 from homelab_autoscaler.cli.init.setup_script import run_over_ssh
 from homelab_autoscaler.cli.init.standalone import parse_address
+from homelab_autoscaler.cli.init.watts import parse_watts_flags
 from homelab_autoscaler.cli.yaml_files import set_field
 
 
 def test_state_values_stay_text_without_quotes():
     status = convert("http", "status", "{path: /led, onValues: [ON, 1], offValues: [OFF, false]}")
     assert (status["onValues"], status["offValues"]) == (["ON", "1"], ["OFF", "false"])
+
+
+def test_flags_apply_to_a_node_in_any_case_and_convert_a_mac_address():
+    flags = Flags(["NAS:wol+ssh"], ["Nas:wakeOnLan.mac=AABB.CCDD.EEFF"], [])
+    settings = flags.settings("nas", "wakeOnLan")
+    assert (flags.nodes, settings) == (["nas"], {"mac": "aa:bb:cc:dd:ee:ff"})
+    assert not contradicts("wakeOnLan", {"mac": "AA-BB-CC-DD-EE-FF"}, settings)
+    assert contradicts("wakeOnLan", {"mac": "AA-BB-CC-DD-EE-00"}, settings)
+
+
+def test_two_values_for_the_same_machine_are_rejected():
+    assert parse_watts_flags(["40", "NAS:9", "nas:9W"]) == {"": 40, "nas": 9}
+    with pytest.raises(UsageError, match="--watts has two values for nas: 9 and 12"):
+        parse_watts_flags(["NAS:9", "nas:12"])
+    with pytest.raises(UsageError, match="--power has two values for all machines: ipmi and redfish"):
+        Flags(["ipmi", "redfish"], [], [])
+    with pytest.raises(UsageError, match=r"--set ssh\.user has two values"):
+        Flags([], ["ssh.user=a", "ssh.user=b"], [])
 
 
 def test_invalid_answer_repeats_only_its_question(monkeypatch, capsys):

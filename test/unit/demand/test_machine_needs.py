@@ -136,7 +136,7 @@ def test_daemon_set_pod_requests_no_node():
 def test_name_ignores_case_and_a_near_miss_gets_a_suggestion():
     found = needs(slot("backup", kubernetesNodeName="x"))
     assert [need.slot.name for need in found.of_pod(pod(named="\N{ZERO WIDTH SPACE}Backup "))] == ["backup"]
-    assert found.describe_unknown(pod(named="bakup")).endswith('does not exist. Did you mean "backup"?')
+    assert 'does not exist. Did you mean "backup"? Use' in found.describe_unknown(pod(named="bakup"))
 
 
 def test_ambiguous_name_needs_a_namespace():
