@@ -323,7 +323,7 @@ class VirtualCluster:
                     await asyncio.sleep(0)
         except OperatorKilled:
             return
-        except AssertionError as error:
+        except Exception as error:  # noqa: BLE001 - `run` raises it
             self.failure = error
 
     async def wait_for_event(self, changed: asyncio.Event, wait: float | None) -> None:
