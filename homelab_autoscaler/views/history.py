@@ -1,25 +1,43 @@
 """Derives a timeline, transitions and boots from the history in a slot's status."""
 
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from datetime import datetime, timedelta
 from itertools import zip_longest
 from typing import Final
 
 from homelab_api.v2alpha1 import Node, SlotPhase
+from homelab_api.v2alpha1.energy import ManagerOutage
 from homelab_autoscaler.views.models import Boot, Span, Transition
 
 DAY: Final = timedelta(hours=24)
 
 
-def status_timeline(slot: Node, now: datetime) -> tuple[Span, ...]:
-    """Return the slot's display statuses over the last 24 hours, as far back as its history reaches."""
+def status_timeline(slot: Node, outages: Sequence[ManagerOutage], now: datetime) -> tuple[Span, ...]:
+    """Return the slot's display statuses over the last 24 hours, except for the times without an operator."""
     changes = status_transitions(slot)[::-1]
     cutoff = now - DAY
     ends = [*(change.at for change in changes[1:]), None]  # The current status has no end.
-    return tuple(
+    spans = [
         Span(change.status, max(change.at, cutoff), end, change.reason)
         for change, end in zip(changes, ends, strict=False)
         if end is None or (end > cutoff and end >= change.at)  # `end < at` means that the clock was set back.
-    )
+    ]
+    for outage in outages:
+        spans = [part for span in spans for part in _outside(span, outage, now)]
+    return tuple(spans)
+
+
+def _outside(span: Span, outage: ManagerOutage, now: datetime) -> Iterator[Span]:
+    """Yield the parts of a span before and after an outage."""
+    end = span.end or now
+    if outage.until <= span.start or end <= outage.start:
+        yield span
+        return
+    if span.start < outage.start:
+        yield replace(span, end=outage.start)
+    if outage.until < end or (span.end is None and outage.until == now):
+        yield replace(span, start=outage.until)
 
 
 def status_transitions(slot: Node) -> tuple[Transition, ...]:

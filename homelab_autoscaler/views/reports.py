@@ -14,6 +14,7 @@ from homelab_api.v2alpha1.probe import ProbeState
 from homelab_autoscaler.claim.attempts import is_exhausted
 from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
 from homelab_autoscaler.claim.sources import describe_requester
+from homelab_autoscaler.energy.accounting import manager_outages
 from homelab_autoscaler.lifecycle.observation.slot_objects import effective_schedule
 from homelab_autoscaler.lifecycle.rules.activity import next_check_at, reported_wait
 from homelab_autoscaler.lifecycle.startup.monitor import fails_at
@@ -84,7 +85,7 @@ def machine_report(
         maintenance=summary.maintenance,
         shed=summary.shed,
         energy=energy_report(energy),
-        timeline=status_timeline(slot, machine.at),
+        timeline=status_timeline(slot, manager_outages(machine.group), machine.at),
         problems=blockers,
         next_check_at=next_check_at(machine.slot_snapshot(settings), settings) if is_checked else None,
     )

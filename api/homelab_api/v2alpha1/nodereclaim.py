@@ -10,7 +10,7 @@ from pydantic import Field
 from homelab_api import names
 from homelab_api.meta import Conditions, JsonObject, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
-from homelab_api.schema import Bounds, CelRule, immutable
+from homelab_api.schema import Bounds, CelRule, ListType, immutable
 from homelab_api.v2alpha1.enums import ReclaimPhase, ReclaimSource
 from homelab_api.v2alpha1.nodeclaim import SlotRef
 
@@ -55,9 +55,9 @@ class NodeReclaimStatus(KubeModel):
     """Name of the machine's Kubernetes node."""
     conditions: Conditions = Field(default_factory=list)
     """Conditions of the reclaim."""
-    deleted_replacements: Annotated[list[DeletedReplacement], Bounds(max_items=MAX_DELETED_REPLACEMENTS)] = Field(
-        default_factory=list
-    )
+    deleted_replacements: Annotated[
+        list[DeletedReplacement], ListType("atomic"), Bounds(max_items=MAX_DELETED_REPLACEMENTS)
+    ] = Field(default_factory=list)
     """Deleted pods that came despite the cordon. A workload that is listed twice keeps its next pods."""
     observed_generation: int | None = None
     """Generation of the spec that this status describes."""
