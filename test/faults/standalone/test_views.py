@@ -24,7 +24,9 @@ from homelab_autoscaler.home_assistant.discovery import Topics, device_messages
 from homelab_autoscaler.notifications.notification import DEDUPE_SECONDS_BY_REASON
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.views.machine import find_machine
-from homelab_autoscaler.web.controls.table import CONTROLS, Offer
+from homelab_autoscaler.views.operator import OperatorStatus
+from homelab_autoscaler.web.controls.offers import Offer
+from homelab_autoscaler.web.controls.table import CONTROLS
 from homelab_autoscaler.web.controls.targets import MachineTarget
 
 pytestmark = pytest.mark.faults
@@ -43,8 +45,12 @@ WAKE_ONLY = {"activityCheck": None, "shutdownPodSpec": None}
 def web_offers(cluster):
     machine = MachineTarget.of(find_machine(pool_snapshot(cluster), NAMESPACE, "m"), ScheduleStateCache())
     targets = (machine, machine.schedule)
-    offers = [control.offer(one) for one in targets for control in CONTROLS if isinstance(one, control.target)]
-    return [offer for offer in offers if isinstance(offer, Offer)]
+    offers = [(it, it.offer(one)) for one in targets for it in CONTROLS if isinstance(one, it.target)]
+    return [
+        f"{offer.label or control.label}: {offer.forecast(OperatorStatus.RUNNING).text}. {offer.change}"
+        for control, offer in offers
+        if isinstance(offer, Offer)
+    ]
 
 
 def device(cluster):
@@ -62,7 +68,7 @@ def surfaces(cluster):
         "explain": run_cli(cluster, "explain m -v").splitlines(),
         "doctor": doctor(cluster),
         "page": unescape(re.sub("<[^>]+>", "", machine_page(cluster))).splitlines(),
-        "menu": [f"{offer.label}: {offer.effect}" for offer in web_offers(cluster)],
+        "menu": web_offers(cluster),
         "Home Assistant": [f"{key}={value}" for key, value in device(cluster).sensors.items()],
         "conditions": [f"{one.type} {one.reason}: {one.message}" for status in statuses for one in status.conditions],
         "messages": [getattr(status, "message", "") for status in statuses],
@@ -393,7 +399,7 @@ def test_cycle_missing_host_and_host_without_check_are_reported(cluster):
     assert "m -> a -> m" in web_detail(cluster).explanation.summary
     assert re.search("FAIL Dependencies .*m -> a -> m.*because it is the host of other", str(doctor(cluster)))
     assert re.search("FAIL Dependencies .*no slot: typo", str(doctor(cluster, "b")))
-    assert not [offer for offer in web_offers(cluster) if "Power off" in offer.label]
+    assert not [offer for offer in web_offers(cluster) if offer.startswith("Power off")]
 
 
 @pytest.mark.exhaustive
