@@ -97,6 +97,7 @@ nav:
           - guides/web-ui.md
           - guides/web-ui-access.md
           - guides/home-assistant.md
+          - guides/history.md
           - guides/energy.md
           - guides/notifications.md
           - guides/monitoring.md

@@ -49,6 +49,7 @@ COMMANDS: Final = {
     "status": CommandEntry(_VIEW, "status", "Show the status of pools and machines."),
     "dashboard": CommandEntry(_VIEW, "dashboard", "Serve the web UI on your computer."),
     "web-login": CommandEntry(_VIEW, "web_login", "Sign a phone in to the web UI with a QR code."),
+    "history": CommandEntry(_VIEW, "history", "Show each boot, who woke the machine, and what kept it on."),
     "energy": CommandEntry(_VIEW, "energy", "Show uptime, energy use, cost and savings."),
     "on": CommandEntry(_CONTROL, "modes", "Power on machines and keep them on.", "on_app"),
     "off": CommandEntry(_CONTROL, "modes", "Power off machines and let nothing wake them.", "off_app"),

@@ -1,6 +1,5 @@
 """Finds pools and machines in a cluster, so that the user does not have to name their namespace."""
 
-import re
 import shlex
 from contextlib import suppress
 from dataclasses import dataclass
@@ -15,7 +14,7 @@ from homelab_autoscaler.install.lookup import find_operator_namespace, operator_
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError, NotFoundError
 from homelab_autoscaler.util.sorting import natural_key
-from homelab_autoscaler.util.typed_text import did_you_mean, fold
+from homelab_autoscaler.util.typed_text import did_you_mean, fold, is_object_name
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -25,8 +24,6 @@ if TYPE_CHECKING:
 _NOUNS: Final[dict[type[KubeObject], str]] = {Node: "machine", Group: "pool"}
 _SCHEDULED_MACHINE_ALIASES: Final = frozenset({"sm", "scheduledmachine", "scheduledmachines"})
 _MAX_LISTED_NAMES: Final = 10
-_OBJECT_NAME: Final = re.compile(r"[a-z0-9][-.a-z0-9]{0,252}")
-"""Other text cannot name an object, and would change the meaning of a URL or a field selector."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,6 +86,17 @@ class Cluster:
             return [self.context_namespace]
         return sorted(found) or [self._operator_pools_namespace() or self.context_namespace or POOLS_NAMESPACE]
 
+    def pools_by_namespace(self, pools: Sequence[str]) -> dict[str, set[str]]:
+        """Return the real names of these pools by namespace. Without any, return `namespaces` with empty sets.
+
+        Raises:
+            CommandError: A pool does not exist, or exists in several namespaces.
+        """
+        found: dict[str, set[str]] = {}
+        for group in (self.find(Group, pool) for pool in pools):
+            found.setdefault(group.namespace, set()).add(group.name)
+        return found or {namespace: set() for namespace in self.namespaces()}
+
     def single_namespace(self) -> str:
         """Return the pools' namespace.
 
@@ -115,7 +123,7 @@ class Cluster:
             CommandError: The object does not exist, or exists in several namespaces.
         """
         folded = fold(name)
-        if _OBJECT_NAME.fullmatch(folded):
+        if is_object_name(folded):
             if self.namespace:
                 with suppress(NotFoundError):
                     return self.client.get(kind, folded, self.namespace)

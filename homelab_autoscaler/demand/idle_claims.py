@@ -53,6 +53,7 @@ def release_due_at(claim: NodeClaim, group: Group | None) -> datetime | None:
     return stored.last_transition_time + idle_timeout(group)
 
 
-def idle_timeout(group: Group) -> timedelta:
-    """Return the pool's idle timeout, or the default if `wakeOnDemand` was removed."""
-    return (group.spec.wake_on_demand or WakeOnDemand()).idle_timeout
+def idle_timeout(group: Group | None) -> timedelta:
+    """Return the pool's idle timeout, or the default without a pool or `wakeOnDemand`."""
+    setting = group.spec.wake_on_demand if group else None
+    return (setting or WakeOnDemand()).idle_timeout

@@ -1,5 +1,6 @@
 """Compares the words and names that people type or paste, and suggests a name for a near miss."""
 
+import re
 import unicodedata
 from difflib import get_close_matches
 from typing import TYPE_CHECKING, Final
@@ -9,6 +10,12 @@ if TYPE_CHECKING:
 
 _MAX_COMPARED_LENGTH: Final = 253
 """The longest name in Kubernetes. The limit keeps the search for a similar name fast."""
+_OBJECT_NAME: Final = re.compile(r"[a-z0-9][-.a-z0-9]{0,252}")
+
+
+def is_object_name(text: str) -> bool:
+    """Return whether the text can name an object. Other text would change the meaning of a URL or a field selector."""
+    return bool(_OBJECT_NAME.fullmatch(text))
 
 
 def fold(text: str) -> str:

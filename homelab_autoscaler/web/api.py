@@ -16,12 +16,15 @@ from pydantic.json_schema import GenerateJsonSchema
 from homelab_autoscaler.runtime.recorder.correlator import LruTable
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.views.base import JsonView, type_adapter
+from homelab_autoscaler.views.boot_summary import BootHistory, boot_history
 from homelab_autoscaler.views.detail import MachineDetailReader
 from homelab_autoscaler.views.machine import find_machine
 from homelab_autoscaler.views.models import Counts, MachineDetail, PoolReport
+from homelab_autoscaler.views.months import MonthlyEnergy, monthly_energy
 from homelab_autoscaler.views.pool import PoolReporter
 from homelab_autoscaler.web.auth import User
 from homelab_autoscaler.web.events import RecentEvent
+from homelab_autoscaler.web.history import Histories
 from homelab_autoscaler.web.source import DataSource
 from homelab_autoscaler.web.visibility import VisibleData, not_found, visible_data, visible_namespace
 
@@ -87,6 +90,16 @@ class Machine(MachineDetail, Listing):
 
 
 @dataclass(frozen=True, kw_only=True)
+class History(BootHistory, Document):
+    """GET /api/v1/machines/NAMESPACE/NAME/history."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Energy(MonthlyEnergy, Document):
+    """GET /api/v1/energy and GET /api/v1/machines/NAMESPACE/NAME/energy."""
+
+
+@dataclass(frozen=True, kw_only=True)
 class Error(JsonView):
     """A rejected request."""
 
@@ -103,7 +116,7 @@ def encode(view: JsonView) -> bytes:
 
 def schema() -> dict[str, Any]:
     """Return the JSON Schema of all responses. Each response type is defined under `$defs`."""
-    definitions = type_adapter(Summary | Pool | Machine).json_schema(
+    definitions = type_adapter(Summary | Pool | Machine | History | Energy).json_schema(
         mode="serialization", schema_generator=SchemaWithoutTitles
     )
     return {"$schema": SchemaWithoutTitles.schema_dialect, "title": "Homelab Autoscaler, /api/v1", **definitions}
@@ -125,15 +138,18 @@ class _CachedBody(NamedTuple):
 
 
 class JsonApi:
-    """Builds JSON responses from the informer caches.
+    """Builds JSON responses from the informer caches and the histories.
 
     A response may itself be cached for the users who read the same namespaces. Its field `at` is the time at which it
     was built. The methods raise RequestError.
     """
 
-    def __init__(self, source: DataSource, details: MachineDetailReader, schedule_cache: ScheduleStateCache) -> None:
+    def __init__(
+        self, source: DataSource, details: MachineDetailReader, histories: Histories, schedule_cache: ScheduleStateCache
+    ) -> None:
         self._source = source
         self._details = details
+        self._histories = histories
         self._schedule_cache = schedule_cache
         self._lock = threading.Lock()
         self._cached_bodies: LruTable[_CachedBody] = LruTable(_CACHED_BODIES)
@@ -193,13 +209,28 @@ class JsonApi:
         detail = self._details.read(machine, snapshot)
         return encode(Machine(**self._listing_fields(snapshot.at), **_as_kwargs(detail), events=events))
 
+    def history(self, user: User, namespace: str, name: str) -> bytes:
+        """Return the boots of one machine."""
+        machine = self._histories.machine(user, namespace, name)
+        return encode(History(**self._common_fields(machine.at), **_as_kwargs(boot_history(machine))))
+
+    def machine_energy(self, user: User, namespace: str, name: str) -> bytes:
+        """Return the months of one machine."""
+        machine = self._histories.machine(user, namespace, name)
+        return encode(Energy(**self._common_fields(machine.at), **_as_kwargs(monthly_energy([machine]))))
+
+    def energy(self, user: User) -> bytes:
+        """Return the months of the machines that the user may read."""
+        months = self._histories.months(user)
+        return encode(Energy(**self._common_fields(self._source.clock.now()), **_as_kwargs(months)))
+
     def _common_fields(self, at: datetime) -> dict[str, Any]:
         status = self._source.data_status()
         return {
             "at": at.replace(microsecond=0),
             "leading": status.leading,
             "stale": bool(status.stale),
-            "operator_running": not status.operator_stopped,
+            "operator_running": not status.operator.is_down,
         }
 
     def _listing_fields(self, at: datetime) -> dict[str, Any]:
@@ -210,5 +241,5 @@ class JsonApi:
         }
 
 
-def _as_kwargs(report: Counts | PoolReport | MachineDetail) -> dict[str, Any]:
+def _as_kwargs(report: Counts | PoolReport | MachineDetail | BootHistory | MonthlyEnergy) -> dict[str, Any]:
     return {field.name: getattr(report, field.name) for field in fields(report)}

@@ -9,7 +9,17 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from pydantic import TypeAdapter
 
 from homelab_autoscaler.views.base import type_adapter
-from homelab_autoscaler.web.api import Error, JsonApi, Machine, Pool, SchemaWithoutTitles, Summary, schema
+from homelab_autoscaler.web.api import (
+    Energy,
+    Error,
+    History,
+    JsonApi,
+    Machine,
+    Pool,
+    SchemaWithoutTitles,
+    Summary,
+    schema,
+)
 from homelab_autoscaler.web.controls.json_api import ActionPreview, ActionResult
 from homelab_autoscaler.web.controls.table import CONTROLS
 from homelab_autoscaler.web.urls import API
@@ -45,9 +55,30 @@ READ_ENDPOINTS: Final = (
     ReadEndpoint(
         "getMachine",
         "/machines/{namespace}/{name}",
-        "One machine, with its explanation and history.",
+        "One machine, with its explanation and status changes.",
         Machine,
         lambda api, user, path: api.machine(user, path["namespace"], path["name"]),
+    ),
+    ReadEndpoint(
+        "getMachineHistory",
+        "/machines/{namespace}/{name}/history",
+        "The boots of the last 35 days, with their causes and a summary. The machine may be deleted.",
+        History,
+        lambda api, user, path: api.history(user, path["namespace"], path["name"]),
+    ),
+    ReadEndpoint(
+        "getMachineEnergy",
+        "/machines/{namespace}/{name}/energy",
+        "The energy, cost and savings of one machine in each month. The machine may be deleted.",
+        Energy,
+        lambda api, user, path: api.machine_energy(user, path["namespace"], path["name"]),
+    ),
+    ReadEndpoint(
+        "getEnergy",
+        "/energy",
+        "The energy, cost and savings of each month, by pool and machine. They can be a minute old.",
+        Energy,
+        lambda api, user, _: api.energy(user),
     ),
     ReadEndpoint("getSchema", "/schema", "The JSON Schema of the reports.", None, lambda *_: _encoded(schema)),
     ReadEndpoint("getOpenAPI", "/openapi.json", "This description.", None, lambda *_: _encoded(openapi)),

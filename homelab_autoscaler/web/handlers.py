@@ -18,6 +18,7 @@ from homelab_autoscaler.web.controls.json_api import post_action, preview_action
 from homelab_autoscaler.web.controls.runner import ActionCall, ActionRunner
 from homelab_autoscaler.web.controls.table import CONTROLS, Control
 from homelab_autoscaler.web.endpoints import READ_ENDPOINTS, ReadEndpoint
+from homelab_autoscaler.web.history import Histories
 from homelab_autoscaler.web.layout import Page, error_page, has_notice, page_response
 from homelab_autoscaler.web.pages import LiveOverviews, MachinePages
 from homelab_autoscaler.web.urls import API, DASHBOARD
@@ -51,7 +52,8 @@ class Handlers:
         self._clock = source.clock
         self._overviews = LiveOverviews(source, schedule_cache)
         self._machines = MachinePages(source, details, schedule_cache)
-        self._api = JsonApi(source, details, schedule_cache)
+        self._histories = Histories(source)
+        self._api = JsonApi(source, details, self._histories, schedule_cache)
         self._runner = ActionRunner(source, schedule_cache)
         self._router = web.UrlDispatcher()
         for control in CONTROLS:
@@ -61,6 +63,8 @@ class Handlers:
             self._add("GET", API + endpoint.path, partial(self._read, endpoint))
         self._add("GET", DASHBOARD, self._overview)
         self._add("GET", f"{DASHBOARD}/machines/{{namespace}}/{{name:.+?}}", self._machine)
+        self._add("GET", f"{DASHBOARD}/history/{{namespace}}/{{name:.+?}}", self._history)
+        self._add("GET", f"{DASHBOARD}/energy", self._months)
         self._router.add_get(f"{DASHBOARD}/stream{_OPTIONAL_SLASH}", self._overviews.stream, allow_head=False)
 
     async def handle(self, request: web.Request) -> web.StreamResponse:
@@ -104,6 +108,13 @@ class Handlers:
 
     async def _machine(self, request: web.Request, path: Mapping[str, str]) -> Page:
         return await asyncio.to_thread(self._machines.page, current_user(request), path["namespace"], path["name"])
+
+    async def _history(self, request: web.Request, path: Mapping[str, str]) -> Page:
+        user, zone_name = current_user(request), request.query.get("timeZone", "")
+        return await asyncio.to_thread(self._histories.machine_page, user, path["namespace"], path["name"], zone_name)
+
+    async def _months(self, request: web.Request, _: Mapping[str, str]) -> Page:
+        return await asyncio.to_thread(self._histories.months_page, current_user(request))
 
 
 def _json_response(body: bytes, status: HTTPStatus = HTTPStatus.OK) -> web.Response:

@@ -18,6 +18,8 @@ if TYPE_CHECKING:
 _STATIC_CONTENT_TYPES: Final = {
     "web-ui.css": "text/css; charset=utf-8",
     "web-ui.js": "text/javascript; charset=utf-8",
+    "history.css": "text/css; charset=utf-8",
+    "history.js": "text/javascript; charset=utf-8",
     "sign-in.js": "text/javascript; charset=utf-8",
     "app.webmanifest": "application/manifest+json",
     "icon.svg": "image/svg+xml",

@@ -160,6 +160,14 @@ class Client:
             page = self._request_json(request_info, "GET", with_query(path, selectors))
             return ObjectList(list(decode(page)), page["metadata"].get("resourceVersion", ""))
 
+    def iterate[T: KubeObject](self, kind: type[T], namespace: str, *, page_size: int) -> Iterator[T]:
+        """Yield the objects of a kind, and keep only one page in memory. Raises GoneError if that takes minutes."""
+        path = collection_path(kind.resource, namespace)
+        for page in self._pages(RequestInfo("list", kind, namespace), path, {"limit": str(page_size)}):
+            yield from filter(
+                None, (to_model(kind, item, self._unreadable_observers) for item in page.get("items") or ())
+            )
+
     def list_bounded[T: KubeObject](self, kind: type[T], field_selector: str, *, resume: bool = False) -> ObjectList[T]:
         """List objects in all namespaces, but read only a limited number of bytes. Use this if tenants create them.
 
@@ -220,7 +228,7 @@ class Client:
         token: str | None = None
         while True:
             page = self._request_json(
-                request_info, "GET", with_query(path, {**selectors, "limit": PAGE_SIZE, "continue": token})
+                request_info, "GET", with_query(path, {"limit": PAGE_SIZE, **selectors, "continue": token})
             )
             yield page
             token = page.get("metadata", {}).get("continue") or None

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, override
 import structlog
 from aiohttp import web
 
-from homelab_api.v2alpha1 import Node
+from homelab_api.v2alpha1 import Node, NodeHistory
 from homelab_autoscaler.actions.access import Access
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import ApiError, Client, ForbiddenError
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator
     from datetime import tzinfo
 
-    from homelab_api.meta import JsonObject
+    from homelab_api.meta import JsonObject, KubeObject
     from homelab_autoscaler.runtime import Clock
 
 _log = structlog.get_logger("homelab_autoscaler.web")
@@ -99,9 +99,17 @@ class ClusterUser(User):
     @override
     def may_read(self, namespace: str) -> bool:
         """Return whether the user may list slots in the namespace, or has the role for reading the whole web UI."""
-        list_slots = Access("list", Node.resource.group, Node.resource.plural, namespace)
+        return self._may_list(Node, namespace)
+
+    @override
+    def may_read_histories(self, namespace: str) -> bool:
+        """Return whether the user may list the namespace's histories, or has the role for reading the whole web UI."""
+        return self._may_list(NodeHistory, namespace)
+
+    def _may_list(self, kind: type[KubeObject], namespace: str) -> bool:
+        access = Access("list", kind.resource.group, kind.resource.plural, namespace)
         # The name can come from a URL, and each decision is cached. Long names would fill the operator's memory.
-        return self._is_allowed(DASHBOARD) or (bool(_NAMESPACE.fullmatch(namespace)) and self._is_allowed(list_slots))
+        return self._is_allowed(DASHBOARD) or (bool(_NAMESPACE.fullmatch(namespace)) and self._is_allowed(access))
 
     @contextmanager
     @override

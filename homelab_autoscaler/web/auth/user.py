@@ -49,6 +49,10 @@ class User:
         """Return whether the web UI may show the objects of a namespace. An empty name means all namespaces."""
         return True
 
+    def may_read_histories(self, namespace: str) -> bool:  # noqa: ARG002 - subclasses use it
+        """Return whether the web UI may show the histories of a namespace. They name past pods, users and clients."""
+        return True
+
     def may(self, action: Action, target: KubeObject, now: datetime) -> bool:
         """Return whether to offer an action. This enforces nothing, because each request of `actor` is authorized."""
         # A permission for all names covers every machine with one review.

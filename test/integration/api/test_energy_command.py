@@ -69,6 +69,8 @@ def test_json_reports_energy_of_machines_pools_and_claims(run_energy):
     assert pool["last31Days"]["partial"] is True
     assert pool["last31Days"]["savedKwh"] == 0
 
+    assert report["total"]["last31Days"] == pool["last31Days"]
+
     (claim,) = report["claims"]
     assert claim["name"] == "gone"
     assert claim["cost"] == 0.5
@@ -80,6 +82,8 @@ def test_table_lists_claims_marks_partial_totals_and_warns_about_invalid_time_zo
     # Claim, machine, phase, hours, kWh, source and cost.
     assert "gone old completed 2.00 1.000 measured 0.50" in " ".join(result.stdout.split())
     assert "≥2.000" in result.stdout
+    assert result.stdout.count("TOTAL") == 3
+    assert "TOTAL 2.00 1.000 measured 0.50" in " ".join(result.stdout.split())
     assert 'spec.energy.timeZone "Europe/Atlantis" is not a valid time zone' in result.stderr
 
 
