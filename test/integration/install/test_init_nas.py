@@ -29,9 +29,10 @@ def init(lab, host):
         with ExitStack() as stack:
             servers = {name: stack.enter_context(socket.create_server((host, 0))) for name in services}
             ports = {name: server.getsockname()[1] for name, server in servers.items()}
-            flags = ["nas", f"--address={host}", "--set=wakeOnLan.mac=52:54:00:86:00:01", "--no-apply", *SSH]
+            flags = ["NAS", f"--address={host}", "--set=Nas:wakeOnLan.mac=5254.0086.0001", "--no-apply", *SSH]
             output = lab.init(*flags, common_ports={port: name for name, port in ports.items()}).stdout
             written = lab.file.read_text()
+            assert "52:54:00:86:00:01" in written
             lab.init(*flags)
             assert lab.file.read_text() == written
         return output, lab.slots_in_file()["nas"], ports
