@@ -12,7 +12,8 @@ from homelab_api.v2alpha1 import ClaimCondition, GroupCondition, Reason, Reclaim
 
 _FIELD: Final = r"\b(spec(\.\w+(\[\d+\])?)+|([a-z]+\.)?[a-z]{3,}[A-Z]\w+\.\w+)"
 _INSTRUCTION: Final = re.compile(
-    rf"{_FIELD}|\b[a-z]{{3,}}[A-Z]|`|{re.escape(names.GROUP)}/|\b(Group|ScheduledMachine|NodeClaim|Helm|RBAC|Secret)\b"
+    rf"{_FIELD}|\b[a-z]{{3,}}[A-Z]|`|{re.escape(names.GROUP)}/"
+    r"|\b(homelab-autoscaler|kubectl|Group|ScheduledMachine|NodeClaim|Helm|RBAC|Secret)\b"
 )
 _BEFORE_RESOURCE: Final = (
     r"(^|\(|[,:] |'s |\b(?i:the|its|an?|this|that|another|other|one|no|of|for|on|as|or|and|by|allows"
@@ -25,6 +26,7 @@ _REWORDINGS: Final = tuple(
         (r"Check the machine(, its network)? and (spec\.probe|its kubelet)", "Check the machine and its network"),
         (r"spec\.killSwitch is true", "its kill switch is set"),
         (r"spec\.(schedule\.)?enabled( and spec\.[\w.]+)? (is|are) false", "it is disabled"),
+        (r"Set spec\.activityCheck, or run", "To power it off, run"),
         (r"its spec\.maxSize", "its size limit"),
         (rf" \([^()]*{_FIELD}[^()]*\)", ""),
         (rf"{_BEFORE_RESOURCE}[Cc]laim(s?)(?![\w/-])", r"\1request\2"),
@@ -38,6 +40,9 @@ _STATEMENT_REWORDINGS: Final = (
     (re.compile(r"\bGroup\b"), "pool"),
 )
 """For the first sentence, which cannot be left out."""
+_COMMAND_OF_CONTROL: Final = re.compile(
+    r"(?P<verb>[Rr]un) `(homelab-autoscaler )?(?P<name>on|off|auto|wake|return|unfreeze)( [\w.-]+)?`"
+)
 _CODE_NAMES: Final = frozenset({*Reason, *SlotCondition, *GroupCondition, *ClaimCondition, *ReclaimCondition})
 _CAMEL_CASE: Final = re.compile(r"\b([A-Z][a-z]+){2,}\b")
 _WORD_START: Final = re.compile(r"(?<=[a-z])(?=[A-Z])")
@@ -50,7 +55,8 @@ def plain_words(message: str) -> str:
 
 def _reword_clause(text: str) -> str:
     spelled_out = _CAMEL_CASE.sub(_spell_out, text.removesuffix("."))
-    statement, *further = (_reword(sentence, _REWORDINGS) for sentence in spelled_out.split(". "))
+    sentences = (_reword(sentence, _REWORDINGS) for sentence in spelled_out.split(". "))
+    statement, *further = (_COMMAND_OF_CONTROL.sub(_name_control, sentence) for sentence in sentences)
     kept = [sentence for sentence in further if not _INSTRUCTION.search(sentence)]
     return ". ".join([_reword(statement, _STATEMENT_REWORDINGS), *kept]) + ("." if text.endswith(".") else "")
 
@@ -60,6 +66,10 @@ def _reword(sentence: str, rewordings: tuple[tuple[re.Pattern[str], str], ...]) 
     for pattern, replacement in rewordings:
         reworded = pattern.sub(replacement, reworded)
     return reworded[:1].upper() + reworded[1:] if sentence[:1].isupper() else reworded
+
+
+def _name_control(command: re.Match[str]) -> str:
+    return f"{'Select' if command['verb'].istitle() else 'select'} {command['name'].capitalize()}"
 
 
 def _spell_out(word: re.Match[str]) -> str:

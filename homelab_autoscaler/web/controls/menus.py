@@ -70,7 +70,7 @@ def build_menu(user: User, target: Target, operator: OperatorStatus, back: str =
     Args:
         user: The user who sees the menu. Without sign-in, there is no menu.
         target: What the actions apply to.
-        operator: Tells a denied permission from one that could not be checked.
+        operator: If the API server does not answer, no action is offered, and no permission check waits for it.
         back: The machine whose page to return to after an action. Empty returns to the overview.
     """
     if not user.name:
@@ -86,7 +86,7 @@ def build_menu(user: User, target: Target, operator: OperatorStatus, back: str =
         if isinstance(offer, NotOffered):
             reason = f"{one.noun.capitalize()} {one.obj.name} {offer.text}."
             sections += [Section(control.action, control.label, reason=reason)] if offer.is_expected else []
-        elif user.may(control.action, one.obj, one.at):
+        elif operator is not OperatorStatus.NO_ANSWER and user.may(control.action, one.obj, one.at):
             sections.append(_section(one, control, offer, back))
         else:
             reason = describe_denial(control.action, one, operator)
@@ -97,7 +97,7 @@ def build_menu(user: User, target: Target, operator: OperatorStatus, back: str =
 def describe_denial(action: Action, target: Target, operator: OperatorStatus) -> str:
     """Return why a user may not use an action, and what helps."""
     if operator is OperatorStatus.NO_ANSWER:
-        return "Your permissions may not have been checked, because the cluster does not answer. Try again later."
+        return "The cluster does not answer. Try again later."
     roles = required_roles(action, target.obj, target.at)
     if not roles:
         return "Your roles do not allow this. Ask an administrator."

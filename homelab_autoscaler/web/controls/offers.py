@@ -72,7 +72,7 @@ class NotOffered(NamedTuple):
 
 FORM: Final = (MenuChoice(),)
 _UNTESTED: Final = "Remote power-on has not been tested. Once the machine is off, you may need its power button."
-_EJECTION: Final = "A reclaim gives pods only one second to stop, even if a PodDisruptionBudget protects them."
+_EJECTION: Final = "A reclaim gives pods only one second to stop, even if they are protected from eviction."
 _DELETING: Final = NotOffered("is being deleted")
 _NOT_RECLAIMED: Final = NotOffered("is not reclaimed", is_expected=False)
 _ALREADY_RECLAIMED: Final = NotOffered("is already reclaimed", is_expected=False)

@@ -20,8 +20,10 @@ from homelab_autoscaler.slot.requests import UserRequest
 from homelab_autoscaler.views.base import to_json
 from homelab_autoscaler.views.detail import MachineDetailReader
 from homelab_autoscaler.views.machine import find_machine
+from homelab_autoscaler.views.operator import OperatorStatus
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
 from homelab_autoscaler.web.rendering import render
+from homelab_autoscaler.web.source import DataStatus
 
 pytestmark = pytest.mark.faults
 
@@ -49,7 +51,7 @@ def test_reclaim_and_return_is_not_shown_as_a_failure(cluster, cli):
     cluster.client.delete(NodeReclaim, "m", "lab")
     cluster.until("off", lambda: cluster.slot().status.display_status == "Off", step=10)
     detail, sensors = read_views(cluster)
-    data_status = {"leading": True, "left_out": (), "stale": (), "operator_stopped": ""}
+    data_status = DataStatus(True, (), (), OperatorStatus.RUNNING)
     page = render("machine", "page", detail, None, data_status, cluster.clock.now(), None)
     for text in (cli("status"), cli("explain", "m", "-v"), page, sensors["reason"], str(cluster.reported)):
         assert "fail" not in text.lower()
@@ -70,7 +72,7 @@ def test_all_views_list_overlapping_requests_with_their_ends(cluster, cli):
 
     def listed_requests(*texts):
         detail, sensors = read_views(cluster)
-        data_status = {"leading": True, "left_out": (), "stale": (), "operator_stopped": ""}
+        data_status = DataStatus(True, (), (), OperatorStatus.RUNNING)
         page = render("machine", "page", detail, None, data_status, cluster.clock.now(), None)
         for output in (cli("explain", "m"), cli("status"), page.partition('id="requests"')[2], detail.machine.message):
             assert [text for text in texts if text not in output] == []

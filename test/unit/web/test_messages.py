@@ -35,7 +35,16 @@ def test_time_in_the_zone_of_a_schedule_is_converted(name):
 @pytest.mark.parametrize(
     ("message", "plain"),
     [
-        ("Pool a is frozen. To end the freeze now, run `homelab-autoscaler unfreeze a`.", "Pool a is frozen."),
+        (
+            "It is frozen. To end that, run `homelab-autoscaler unfreeze a`.",
+            "It is frozen. To end that, select Unfreeze.",
+        ),
+        (
+            "it stays on. Set spec.activityCheck, or run `homelab-autoscaler off a`",
+            "it stays on. To power it off, select Off",
+        ),
+        ("it is silent. If it is hung, run `homelab-autoscaler off a --force`", "it is silent"),
+        ("it is disabled. To enable it, run: homelab-autoscaler return sm/a", "it is disabled"),
         ("the schedule is disabled. To enable it, set spec.schedule.enabled to true", "the schedule is disabled"),
         ("it is silent. Set spec.activityCheck; requested by a user", "it is silent; requested by a user"),
         ("waiting for 30s (spec.minOffTime)", "waiting for 30s"),
