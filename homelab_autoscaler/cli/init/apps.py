@@ -14,7 +14,6 @@ from homelab_autoscaler.doctor.neighbours import read_neighbours
 from homelab_autoscaler.install.lookup import find_operator_deployments
 from homelab_autoscaler.runtime import ForbiddenError
 from homelab_autoscaler.slot.machine_addresses import hosts_of
-from homelab_autoscaler.util.typed_text import fold
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -42,7 +41,7 @@ def find_apps(installation: Installation, slot: Node, ip: str) -> dict[str, str]
         str(app): "" if app in annotated else follow_command(pod, slot)
         for pod in view.all(PodSummary)
         if (app := app_of_pod(pod)) and not pod.ended
-        if hosts & view.storage.servers_of(pod) or slot_names.intersection(map(fold, named_slots(pod)))
+        if hosts & view.storage.servers_of(pod) or slot_names.intersection(named_slots(pod))
     }
 
 

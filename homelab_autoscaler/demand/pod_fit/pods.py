@@ -20,17 +20,14 @@ from homelab_autoscaler.demand.pod_fit.needs import Needs, read_needs
 from homelab_autoscaler.demand.pod_fit.shares import servers_of_volume
 from homelab_autoscaler.runtime.client.decoding import trim_to_model
 from homelab_autoscaler.slot.empty_dirs import find_data_volume, find_unmarked_volumes
+from homelab_autoscaler.util.typed_text import fold
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
-_USED_ANNOTATIONS: Final = (
-    names.ANNOTATION_MIRROR_POD,
-    names.ANNOTATION_NEEDS_MACHINES,
-    names.ANNOTATION_SAFE_TO_EVICT,
-    names.ANNOTATION_WAKE_POOL,
-    names.ANNOTATION_WAKE_SLOT,
-)
+_NAME_ANNOTATIONS: Final = (names.ANNOTATION_NEEDS_MACHINES, names.ANNOTATION_WAKE_POOL, names.ANNOTATION_WAKE_SLOT)
+"""Users type the names of machines and pools into these, in any case and spacing."""
+_USED_ANNOTATIONS: Final = (names.ANNOTATION_MIRROR_POD, names.ANNOTATION_SAFE_TO_EVICT, *_NAME_ANNOTATIONS)
 _TEMPLATE_GENERATION: Final = "deprecated.daemonset.template.generation"
 """Unlike `metadata.generation`, the API server increases it only when the pod template changes."""
 _MAX_TEXT_LENGTH: Final = 512
@@ -222,8 +219,9 @@ def _shared(needs: Needs) -> Needs:
 def used_metadata(metadata: ObjectMeta) -> ObjectMeta:
     """Return the part of the metadata that a summary keeps."""
     owner, annotations = metadata.controller_owner(), metadata.annotations
+    kept = {key: annotations[key][:_MAX_TEXT_LENGTH] for key in _USED_ANNOTATIONS if key in annotations}
     used: dict[str, Any] = {
-        "annotations": {key: annotations[key][:_MAX_TEXT_LENGTH] for key in _USED_ANNOTATIONS if key in annotations},
+        "annotations": {key: fold(text) if key in _NAME_ANNOTATIONS else text for key, text in kept.items()},
         "owner_references": [OwnerReference.model_construct(_NO_FIELDS, **vars(owner))] if owner else [],
         "finalizers": [],
         "unreadable_field": None,  # `needs.problem` has it. The operator must not record events for every pod.

@@ -69,7 +69,11 @@ def test_another_pool_is_used_when_the_cheapest_is_at_its_limit():
 
 @pytest.mark.parametrize(
     ("key", "value", "expected"),
-    [(names.ANNOTATION_WAKE_SLOT, "b", ["ns/b"]), (names.ANNOTATION_WAKE_POOL, "ns/other", ["ns/c"])],
+    [
+        (names.ANNOTATION_WAKE_SLOT, "b", ["ns/b"]),
+        (names.ANNOTATION_WAKE_SLOT, " B ", ["ns/b"]),
+        (names.ANNOTATION_WAKE_POOL, "ns/other", ["ns/c"]),
+    ],
 )
 def test_annotation_narrows_the_choice(key, value, expected):
     machines = [machine("ns/a"), machine("ns/b"), machine("ns/c", pool="ns/other")]
