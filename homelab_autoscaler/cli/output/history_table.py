@@ -1,27 +1,26 @@
 """The output of the `history` command. Times are in this computer's time zone."""
 
+import textwrap
+from itertools import zip_longest
 from typing import TYPE_CHECKING, Final
 
 import typer
+from rich.cells import cell_len, set_cell_size
 from rich.console import Console
-from rich.table import Table
-from rich.text import Text
 
-from homelab_autoscaler.cli.output.formats import print_table
 from homelab_autoscaler.util.local_time import format_local
 from homelab_autoscaler.views.boots import UNKNOWN, BootReport, format_day_and_time, format_end, format_seconds
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Iterator, Sequence
     from datetime import datetime
 
     from homelab_autoscaler.views.boot_summary import BootHistory
     from homelab_autoscaler.views.boots import GapReport, Period
 
 _BOOT_COLUMNS: Final = ("START", "END", "WOKEN BY", "LAST KEPT ON BY", "IDLE", "ENDED")
-_STRETCH_COLUMNS: Final = ("FROM", "UNTIL", "FOR", "KEPT ON BY", "")
-_MIN_TABLE_WIDTH: Final = 130
-"""A narrower terminal gets each boot's cells below each other, because its columns would break every name."""
+_STRETCH_COLUMNS: Final = ("FROM", "UNTIL", "FOR", "KEPT ON BY")
+_MIN_WRAP_WIDTH: Final = 20
 
 
 def print_boots(name: str, report: BootHistory, *, verbose: bool) -> None:
@@ -35,9 +34,9 @@ def print_boots(name: str, report: BootHistory, *, verbose: bool) -> None:
     entries: list[BootReport | GapReport] = [*report.boots, *report.gaps]
     if entries:
         entries.sort(key=lambda entry: entry.start)
-        _print_boot_rows(row for entry in entries for row in _rows(entry, verbose=verbose))
+        _print_boot_rows([row for entry in entries for row in _rows(entry, verbose=verbose)])
     if report.summary.lines:
-        _print_rows(None, ((f"{line.title}:", line.text) for line in report.summary.lines))
+        _print_rows([(f"{line.title}:", line.text) for line in report.summary.lines])
     if not verbose and any(_has_earlier_causes(boot) for boot in report.boots):
         typer.echo('\n* It had other causes too. Add --verbose, or for example --at "tuesday 3am".')
 
@@ -58,10 +57,9 @@ def print_time(name: str, report: BootHistory, at: datetime) -> None:
     else:
         typer.echo(f"{name} was off at {when}.")
     if selected.boots:
-        _print_boot_rows(_boot_row(boot, mark="") for boot in selected.boots)
-        marker = f"<- {at.astimezone():%H:%M}"
-        rows = ((*_times(it), format_seconds(it.seconds), it.text, marker if it is current else "") for it in stretches)
-        _print_rows(_STRETCH_COLUMNS, rows)
+        _print_boot_rows([_boot_row(boot, mark="") for boot in selected.boots])
+        rows = ((*_times(stretch), format_seconds(stretch.seconds), stretch.text) for stretch in stretches)
+        _print_rows([_STRETCH_COLUMNS, *rows])
 
 
 def _rows(entry: BootReport | GapReport, *, verbose: bool) -> Iterator[Sequence[str]]:
@@ -90,12 +88,13 @@ def _has_earlier_causes(boot: BootReport) -> bool:
     return any(not named.issuperset(stretch.causes or ()) for stretch in boot.stretches)
 
 
-def _print_boot_rows(rows: Iterable[Sequence[str]]) -> None:
-    console = Console()
-    if console.is_terminal and console.width < _MIN_TABLE_WIDTH:
-        _print_rows(("START", "END", "BOOT"), ((start, end, _stacked(cells)) for start, end, *cells in rows))
+def _print_boot_rows(rows: Sequence[Sequence[str]]) -> None:
+    """Print one line for each boot. If the terminal is too narrow for that, print its cells below each other."""
+    lines, width = list(_aligned([_BOOT_COLUMNS, *rows], width=None)), _terminal_width()
+    if width is not None and max(map(cell_len, lines)) > width:
+        _print_rows([("START", "END", "BOOT"), *((start, end, _stacked(cells)) for start, end, *cells in rows)])
     else:
-        _print_rows(_BOOT_COLUMNS, rows)
+        typer.echo("\n".join(["", *lines]))
 
 
 def _stacked(cells: Sequence[str]) -> str:
@@ -107,11 +106,26 @@ def _stacked(cells: Sequence[str]) -> str:
             return cells[-1]
 
 
-def _print_rows(headers: Sequence[str] | None, rows: Iterable[Sequence[str]]) -> None:
-    table = Table(box=None, pad_edge=False, show_header=bool(headers))
-    for index, header in enumerate(headers or ("", "")):
-        table.add_column(header, overflow="fold", no_wrap=index == 0)
-    for row in rows:
-        table.add_row(*map(Text, row))
-    typer.echo()
-    print_table(table)
+def _print_rows(rows: Sequence[Sequence[str]]) -> None:
+    typer.echo("\n".join(["", *_aligned(rows, _terminal_width())]))
+
+
+def _aligned(rows: Sequence[Sequence[str]], width: int | None) -> Iterator[str]:
+    """Yield the lines of a table. A row's last cell spans the remaining columns, and is wrapped to fit `width`.
+
+    A rich Table would take a second for each full history.
+    """
+    widths = [max(map(cell_len, column)) for column in zip_longest(*(row[:-1] for row in rows), fillvalue="")]
+    for *cells, last in rows:
+        prefix = "".join(set_cell_size(cell, size + 2) for cell, size in zip(cells, widths, strict=False))
+        indent, lines = cell_len(prefix), last.split("\n")
+        if width is not None:
+            room = max(_MIN_WRAP_WIDTH, width - indent)
+            lines = [part for line in lines for part in textwrap.wrap(line, room, break_on_hyphens=False)]
+        yield prefix + f"\n{' ' * indent}".join(lines)
+
+
+def _terminal_width() -> int | None:
+    """Return None without a terminal, so that the output works with grep and awk."""
+    console = Console()
+    return console.width if console.is_terminal else None

@@ -83,7 +83,10 @@ def test_history_prints_each_boot_and_gap_in_local_time_and_a_summary(run):
 
 
 def test_narrow_terminal_gets_the_cells_of_a_boot_below_each_other(run):
-    assert "Last kept on by a user (bob) *" in run("history", "nas", FORCE_COLOR="1").lines
+    result = run("history", "nas", FORCE_COLOR="1")
+
+    assert "Last kept on by a user (bob) *" in result.lines
+    assert max(map(len, result.stdout.splitlines())) <= 80
 
 
 @pytest.mark.parametrize(
