@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.util.typed_text import fold
+from homelab_autoscaler.views.outage import read_ongoing_outage, with_outage
 from homelab_autoscaler.views.recorded import HistoryReader
 
 if TYPE_CHECKING:
@@ -33,6 +34,12 @@ def read_machines(
         yield from (machine for machine in machines if not selected or machine.pool in selected)
 
 
+def read_pools(cluster: Cluster, namespace: str) -> list[Group]:
+    """Return the pools of a namespace, with any ongoing outage of the operator. Raises ApiError."""
+    outage = read_ongoing_outage(cluster.client, cluster.clock)
+    return [with_outage(group, outage) for group in cluster.client.list(Group, namespace).items]
+
+
 def _read_named(cluster: Cluster, name: str, now: datetime) -> RecordedMachine:
     """Read one machine without listing the others."""
     try:
@@ -48,5 +55,5 @@ def _read_named(cluster: Cluster, name: str, now: datetime) -> RecordedMachine:
 
 
 def _reader(cluster: Cluster, namespace: str, slots: Sequence[Node], now: datetime) -> HistoryReader:
-    groups = {group.name: group for group in cluster.client.list(Group, namespace).items}
+    groups = {group.name: group for group in read_pools(cluster, namespace)}
     return HistoryReader(cluster.client, namespace, {slot.name: slot for slot in slots}, groups, now)

@@ -143,7 +143,8 @@ class _Part(NamedTuple):
 
 def gap_report(gap: Gap, now: datetime) -> GapReport:
     """Return the report of a stored gap."""
-    return GapReport(gap.start, gap.until, _seconds(gap.start, gap.until or now), gap.cause, _GAPS[gap.cause])
+    end = gap.until if gap.until and gap.until < now else None  # An ongoing outage of the operator lasts until now.
+    return GapReport(gap.start, end, _seconds(gap.start, end or now), gap.cause, _GAPS[gap.cause])
 
 
 def boot_report(row: BootRow, gaps: Sequence[GapReport], now: datetime) -> BootReport:
@@ -152,7 +153,7 @@ def boot_report(row: BootRow, gaps: Sequence[GapReport], now: datetime) -> BootR
     own_gaps = [gap for gap in gaps if gap.start < end and (gap.end is None or gap.end > row.start)]
     stretches = tuple(_stretches(row, own_gaps, end))
     ending = (row.ending or Ending.UNKNOWN) if row.until else None
-    is_in_gap = any(gap.last_time >= now for gap in own_gaps)
+    is_in_gap = any(gap.end is None for gap in own_gaps)
     return BootReport(
         start=row.start,
         end=row.until,

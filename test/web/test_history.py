@@ -7,12 +7,14 @@ from html import unescape
 import jsonschema
 import pytest
 from sample_history import TV, boot, month, months_ago, observe_requests, store_history
-from sample_homelab import API_VERSION, INJECTION_PAYLOAD, read_url
+from sample_homelab import API_VERSION, INJECTION_PAYLOAD, read_url, serve_web_ui
+from typer.testing import CliRunner
 from web_site import READ, WebClient, create_user
 
 from homelab_api import names
 from homelab_api.v2alpha1 import NodeHistory
 from homelab_api.v2alpha1.history import History
+from homelab_autoscaler.cli.app import app
 from homelab_autoscaler.web.api import schema
 
 pytestmark = pytest.mark.any_control_plane
@@ -107,6 +109,16 @@ def test_months_cover_only_the_namespaces_of_the_user(homelab, port, alice, requ
     assert alice.get("/api/v1/energy").json["months"]
     assert neighbor.get("/api/v1/energy").json["months"] == []
     assert neighbor.get(PATHS[2]).status == 403
+
+
+def test_time_since_the_operator_has_stopped_is_unknown(homelab):
+    kubeconfig = homelab.plane.kubeconfig
+    with homelab.stopped_operator(), serve_web_ui(kubeconfig) as origin:
+        gaps = read_url(origin + PATHS[2])["gaps"]
+        answer = CliRunner().invoke(app, ["history", "rack-4", "--at", "10m", "--kubeconfig", str(kubeconfig)]).stdout
+
+    assert [(gap["cause"], gap["end"]) for gap in gaps] == [("OperatorDown", None)]
+    assert "because the operator was not running" in answer
 
 
 def test_unreadable_history_is_reported_with_its_fix(homelab, alice):

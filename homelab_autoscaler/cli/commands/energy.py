@@ -9,7 +9,7 @@ from pydantic.alias_generators import to_camel
 from rich.console import Console
 
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Group, Node, NodeClaim
+from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.actions.times import parse_month
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (
@@ -22,7 +22,7 @@ from homelab_autoscaler.cli.connection import (
     open_cluster,
 )
 from homelab_autoscaler.cli.errors import UsageError, warn
-from homelab_autoscaler.cli.histories import read_machines
+from homelab_autoscaler.cli.histories import read_machines, read_pools
 from homelab_autoscaler.cli.output.energy_table import claims_table, months_table, periods_table
 from homelab_autoscaler.cli.output.formats import DataFormat, DataFormatOption, print_data
 from homelab_autoscaler.views.base import to_json
@@ -168,7 +168,7 @@ def _show_periods(
     client = cluster.client
     reports = {}
     for name, slots in _select_slots(cluster, machines, pools).items():
-        groups = client.list(Group, name).items
+        groups = read_pools(cluster, name)
         claims = client.list(NodeClaim, name).items if EnergyBreakdown.CLAIM in breakdowns else []
         reports[name] = EnergySummary.build(slots, groups, claims, cluster.clock.now(), periods)
     for report in reports.values():
