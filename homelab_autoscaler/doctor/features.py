@@ -9,12 +9,12 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.control_plane import control_plane_marker
 from homelab_api.v2alpha1 import ClaimCondition, UpsState
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
-from homelab_autoscaler.demand.pod_fit.rooms import expected_room
 from homelab_autoscaler.demand.usage import FIX_PREFIX
 from homelab_autoscaler.doctor.conditions import condition_findings
 from homelab_autoscaler.doctor.finding import DoctorCheck
 from homelab_autoscaler.doctor.neighbours import Service
 from homelab_autoscaler.doctor.servers import check_nut_server
+from homelab_autoscaler.slot.expected_metadata import lacks_size_for_waking
 from homelab_autoscaler.slot.node_slots import node_slots
 from homelab_autoscaler.views.text import sentence
 
@@ -34,9 +34,8 @@ def check_wake_on_demand(state: DoctorState) -> Iterator[Finding]:
     problems = condition_findings(state, check)
     for group in groups:
         for slot, node in _machines(state, group):
-            known = expected_room(slot, group, node).free
-            if unknown := " and ".join(resource for resource in ("cpu", "memory") if resource not in known):
-                message = f"The machine has an unknown amount of {unknown}, so pods with requests do not wake it."
+            if lacks_size_for_waking(slot, group, node):
+                message = "The machine's size is unknown, so pods that request CPU, memory or a GPU do not wake it."
                 fix = (
                     f"Set spec.nodeCapacity of the slot, or run `homelab-autoscaler on {slot.name} --for 15m` once, "
                     "so that the operator remembers its node."

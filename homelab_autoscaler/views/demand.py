@@ -1,6 +1,6 @@
 """Shows what wake on demand has stored on pools, slots and claims. It reads no pods."""
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import ClaimCondition
@@ -15,6 +15,8 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.v2alpha1 import Group, Node, NodeClaim
+
+UNKNOWN_SIZE: Final = "its size is unknown, so pods that request resources do not wake it until you power it on once"
 
 
 def idle_report(claim: NodeClaim | None, group: Group | None) -> IdleReport | None:

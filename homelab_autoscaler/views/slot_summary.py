@@ -11,10 +11,11 @@ from homelab_autoscaler.lifecycle.status.display_status import NOT_REQUESTED
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.slot.expected_metadata import lacks_size_for_waking
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.requests import Mode, current_mode
 from homelab_autoscaler.views.connections import connection_report, describe_ports
-from homelab_autoscaler.views.demand import backoff_ends, idle_report
+from homelab_autoscaler.views.demand import UNKNOWN_SIZE, backoff_ends, idle_report
 from homelab_autoscaler.views.machine import MachineObjects, group_by_slot
 from homelab_autoscaler.views.maintenance import maintenance_report
 from homelab_autoscaler.views.ups import is_shed
@@ -80,6 +81,9 @@ def summarize_slot(
     if waits_for_window and not closed and slot.spec.wake_on_connection:
         connections = connection_report(machine.slot_snapshot(settings), settings)
         reason += f"; {describe_ports(slot)} wakes it" if connections and not connections.blocked_by else ""
+    is_off = slot.status.display_status is DisplayStatus.OFF
+    if is_off and machine.has_read(CoreNode) and lacks_size_for_waking(slot, machine.group, machine.node):
+        reason += f"; {UNKNOWN_SIZE}"
     operator = machine.source.operator
     if operator.are_statuses_outdated and slot.status.display_status and not slot.spec.unsupported_reason:
         reason = f"this is the last reported status, because {operator.value}"

@@ -206,8 +206,9 @@ def _why_unplaced(entry: PendingPod, item: Item, allowed: Sequence[MachineOption
         return f"no machine with wake on demand matches {requested}" if requested else "the pools have no machines"
 
     def closeness(machine: MachineOption) -> tuple[bool, ...]:
-        fits, is_match = not why_unfit(entry.needs, machine.room), is_selected(entry.needs.rules, machine.room)
-        return _is_blocked(entry, machine), machine in item.candidates, fits, is_match
+        rejection, is_match = why_unfit(entry.needs, machine.room), is_selected(entry.needs.rules, machine.room)
+        may_fit = rejection is None or rejection.cause is RejectionCause.UNKNOWN_CAPACITY
+        return _is_blocked(entry, machine), machine in item.candidates, rejection is None, may_fit, is_match
 
     listed = sorted(allowed, key=closeness, reverse=True)[:_MAX_LISTED_MACHINES]
     reasons = [f"{machine.name} {_why_not(entry, item, machine, packing).message}" for machine in listed]

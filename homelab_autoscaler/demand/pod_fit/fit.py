@@ -5,10 +5,11 @@ pessimistic. Use it to release them. Both look at one node only. `topology` chec
 """
 
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.demand.pod_fit.needs import UsedPorts
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
+from homelab_autoscaler.slot.expected_metadata import is_size_known
 from homelab_autoscaler.slot.selectors import NODE_NAME, matches
 
 if TYPE_CHECKING:
@@ -18,6 +19,14 @@ if TYPE_CHECKING:
     from homelab_autoscaler.demand.pod_fit.needs import HostPort, Needs
     from homelab_autoscaler.demand.pod_fit.rejection import NodeRule
     from homelab_autoscaler.slot.tolerations import TaintToleration
+
+_UNKNOWN_SIZE: Final = Rejection(
+    RejectionCause.UNKNOWN_CAPACITY, "has an unknown size: power it on once, or set spec.nodeCapacity on its slot"
+)
+_UNKNOWN_LABELS: Final = Rejection(
+    RejectionCause.UNKNOWN_CAPACITY,
+    "has an unknown size and unknown labels: power it on once, or set nodeCapacity and nodeLabels on its slot",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,21 +93,27 @@ def why_excluded(rules: Iterable[NodeRule], tolerations: Sequence[TaintToleratio
     """Return why the node's labels or taints keep a pod away, or None."""
     for rule in rules:
         if not is_selected([rule], room):
-            return rule.rejection
+            return _UNKNOWN_LABELS if _may_match_once_seen(rule, room) else rule.rejection
     for taint in room.taints:
         if not any(toleration.tolerates(taint) for toleration in tolerations):
             return Rejection(RejectionCause.TAINT, f"has the taint {taint.key}, which the pod does not tolerate")
     return None
 
 
+def _may_match_once_seen(rule: NodeRule, room: Room) -> bool:
+    """Return whether a rule fails only on labels that a machine which was never seen may turn out to have."""
+    if rule.rejection.cause is not RejectionCause.LABELS or is_size_known(room.free):
+        return False
+    known_parts = (tuple(entry for entry in term if entry.key in room.labels) for term in rule.terms)
+    return any(matches(term, room.labels) for term in known_parts)
+
+
 def why_full(needs: Needs, room: Room) -> Rejection | None:
     """Return which resource or host port the node lacks for the pod, or None."""
     for resource, amount in needs.requests:
         if resource not in room.free:
-            if resource not in {"cpu", "memory"}:
-                return Rejection(RejectionCause.MISSING_RESOURCE, f"has no {resource}")
-            message = f"has an unknown amount of {resource}: set spec.nodeCapacity on its slot"
-            return Rejection(RejectionCause.UNKNOWN_CAPACITY, message)
+            is_known = is_size_known(room.free)
+            return Rejection(RejectionCause.MISSING_RESOURCE, f"has no {resource}") if is_known else _UNKNOWN_SIZE
         if amount > room.free[resource]:
             message = "has too many pods" if resource == "pods" else f"has too little free {resource}"
             return Rejection(RejectionCause.TOO_SMALL, message)

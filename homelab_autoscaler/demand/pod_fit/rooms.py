@@ -2,7 +2,7 @@
 
 from collections import defaultdict
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.quantity import valid_quantities
@@ -11,7 +11,7 @@ from homelab_autoscaler.demand.pod_fit.fit import Room, why_unfit
 from homelab_autoscaler.demand.pod_fit.needs import to_amount
 from homelab_autoscaler.phase import has_lasting_cordon, labels_in_service, observed_power
 from homelab_autoscaler.slot.configured_metadata import configured_metadata
-from homelab_autoscaler.slot.expected_metadata import DEFAULT_LABELS, DEFAULT_PODS, permanent_taints
+from homelab_autoscaler.slot.expected_metadata import DEFAULT_LABELS, expected_resources, permanent_taints
 from homelab_autoscaler.slot.remembered_node import LABEL, RESOURCE, RememberedNode
 from homelab_autoscaler.slot.selectors import NODE_NAME
 from homelab_autoscaler.slot.tolerations import CORDON, DRAIN_TAINTS
@@ -23,9 +23,6 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Group, Node
     from homelab_autoscaler.demand.pod_fit.needs import Needs
     from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
-
-_UNKNOWN_DISK: Final = {"ephemeral-storage": "1Ei"}
-"""Every node has a disk, but users rarely configure its size."""
 
 
 def make_room(name: str, labels: Mapping[str, str], taints: Iterable[Taint], allocatable: Mapping[str, str]) -> Room:
@@ -80,7 +77,7 @@ def expected_room(
         slot.spec.kubernetes_node_name,
         _expected_labels(slot, group, node, known),
         _expected_taints(slot, group, node, known),
-        _expected_resources(slot, group, known),
+        expected_resources(slot, group, known.allocatable if known else {}),
     )
     staying = (pod for pod in pods if not (pod.ended or pod.deleting or pod.controller_kind == "DaemonSet"))
     room = room.with_pods(pod.needs for pod in staying)
@@ -144,10 +141,3 @@ def _expected_taints(slot: Node, group: Group, node: CoreNode | None, known: Rem
     if node is not None and has_lasting_cordon(node):
         taints.append(CORDON)  # Any other cordon ends with the boot.
     return taints
-
-
-def _expected_resources(slot: Node, group: Group, known: RememberedNode | None) -> dict[str, str]:
-    template = group.spec.template
-    described = _UNKNOWN_DISK | (template.capacity | template.allocatable if template else {})
-    reported = known.allocatable if known else {}
-    return {"pods": DEFAULT_PODS, **(reported or described), **valid_quantities(slot.spec.node_capacity)}

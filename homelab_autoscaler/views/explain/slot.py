@@ -35,12 +35,14 @@ from homelab_autoscaler.lifecycle.status.display_status import describe_progress
 from homelab_autoscaler.phase import has_lasting_cordon
 from homelab_autoscaler.power.result import FAILED_ANSWERS
 from homelab_autoscaler.slot.depends_on import reported_host_problem
+from homelab_autoscaler.slot.expected_metadata import lacks_size_for_waking
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.power_cut import find_power_cut, why_claim_rejected
 from homelab_autoscaler.slot.power_test import needs_retest
 from homelab_autoscaler.slot.requests import Mode, current_mode
 from homelab_autoscaler.ups.state import resume_annotation
 from homelab_autoscaler.views.connections import connection_report, describe_ports
+from homelab_autoscaler.views.demand import UNKNOWN_SIZE
 from homelab_autoscaler.views.explain.details import detail_lines
 from homelab_autoscaler.views.explain.features import (
     actions_against_use,
@@ -94,6 +96,8 @@ def explain_slot(
     chain += describe_awaited_hosts(slot, snapshot.related_slot) if snapshot.awaited_host else ()
     if snapshot.unsupported_spec and sanitize_message(snapshot.unsupported_spec) not in describe_machine(slot):
         chain.append(sentence(sanitize_message(snapshot.unsupported_spec)))
+    if status is DisplayStatus.OFF and lacks_size_for_waking(slot, snapshot.group, snapshot.node):
+        chain.append(sentence(f"{UNKNOWN_SIZE} or set spec.nodeCapacity"))
     summary = " ".join([f"{describe_machine(slot)}{reclaim_reason}.", *chain])
     unmentioned = (entry for entry in _abnormal_conditions(snapshot) if entry.message.rstrip(".") not in summary)
     maintenance = maintenance_report(snapshot, settings, others)

@@ -52,7 +52,7 @@ def test_machine_that_was_never_seen_is_described_by_its_configuration(make_slot
 
 def test_pod_does_not_fit_on_a_machine_of_unknown_size(make_slot):
     room = expected_room(make_slot("a"), group(), None)
-    assert why_unfit(pod().needs, room).message == "has an unknown amount of cpu: set spec.nodeCapacity on its slot"
+    assert why_unfit(pod().needs, room).message.startswith("has an unknown size: power it on once, or set spec.nodeCap")
 
 
 def test_remembered_node_replaces_the_template(make_slot):
