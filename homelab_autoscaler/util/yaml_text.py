@@ -114,7 +114,8 @@ def decode(data: bytes) -> str:
     _check_size(data, LIMITS)
     with _in_one_line(LIMITS):
         reader: Any = yaml.reader.Reader(data)
-        return data.decode(reader.encoding).removeprefix("\ufeff")
+        text = data.decode(reader.encoding).removeprefix("\ufeff")
+    return re.sub(r"\r(?!\n)", "\n", text)  # In YAML, a carriage return alone also ends a line.
 
 
 def load_all(data: bytes, limits: Limits = LIMITS) -> list[Any]:
@@ -176,6 +177,8 @@ def _in_one_line(limits: Limits) -> Iterator[None]:
             raise _too_deep(line, limits) from None
         if re.search("tab character|any token|constructor|undefined alias", problem):
             problem += ". Indent with spaces, and quote a value that starts with a special character"
+        elif "not allowed in this context" in problem:
+            problem += ". Check the indentation, and that an ordinary space follows each key"
         raise YamlError(f"invalid YAML in line {line}, column {column}: {problem}") from None
     except yaml.reader.ReaderError as error:
         raise YamlError(f"byte {error.position + 1} is not text. Save the file as UTF-8") from None

@@ -53,6 +53,12 @@ def test_wake_on_demand_maintenance_and_ups_are_passed_to_the_group():
     assert "wakeOnDemand" in render({"groups": {"rack": {"wakeOnDemand": True}}}).stderr
 
 
+def test_numbers_and_empty_keys_reach_the_api_server_as_written():
+    settings = {"wakeOnDemand": None, "energy": {"pricePerKWh": 0.32, "currency": "EUR"}}
+    (group,) = yaml.safe_load_all(render({"groups": {"rack": settings}}).stdout)
+    assert settings.items() <= group["spec"].items()
+
+
 def test_schedule_providers_are_rendered_with_their_kind():
     values = {"timeBasedSchedules": {"nights": {"timezone": "UTC"}}, "prometheusSchedules": {"sun": {"query": "up"}}}
     objects = yaml.safe_load_all(render(values).stdout)

@@ -128,6 +128,8 @@ def status(
         else:
             print_table(render(snapshot))
         _warn_about_operator(cluster, snapshot, namespaces)
+        for note in spec_notes(snapshot.groups, snapshot.slots, snapshot.schedules):
+            warn(note)
 
 
 def _warn_about_operator(cluster: Cluster, snapshot: PoolSnapshot, namespaces: list[str]) -> None:
@@ -136,8 +138,6 @@ def _warn_about_operator(cluster: Cluster, snapshot: PoolSnapshot, namespaces: l
     for name in namespaces:
         slots = [slot for slot in snapshot.slots if slot.namespace == name]
         warn(unreconciled_slots_warning(cluster.client, slots, name))
-        for note in spec_notes(snapshot.groups, snapshot.slots, snapshot.schedules):
-            warn(note)
 
 
 def _find_machine_or_pool(cluster: Cluster, name: str) -> Node | Group:

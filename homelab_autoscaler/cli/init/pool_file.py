@@ -5,6 +5,7 @@ import shutil
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
+from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.yaml_files import (
@@ -44,7 +45,11 @@ class PoolFile:
         for location, body in read_documents([str(path)] if path.exists() else [], self.notes):
             kind = _KINDS.get(body.get("kind", ""))
             if kind is None or body.get("apiVersion") != kind.resource.api_version:
-                raise UsageError(f"{location} is not a Group or a slot. Choose another file with --file.")
+                found = sanitize_message(f'"{body.get("kind", "")}" of "{body.get("apiVersion", "")}"')
+                raise UsageError(
+                    f"{location} is not a Group or a slot, but has the kind {found}. Use Group or Node of "
+                    f"{Node.resource.api_version}, or choose another file with --file."
+                )
             if not parse_object(kind, location, body).name:
                 raise UsageError(f"{location} has no metadata.name. Add one, or choose another --file.")
         self._saved = self._read()

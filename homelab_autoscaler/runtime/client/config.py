@@ -140,6 +140,8 @@ def _from_files(path: str, context: str | None) -> ClientConfig:
     configuration = _new_configuration()
     try:
         content = _merge_kubeconfigs([(file, _read_kubeconfig(file)) for file in files if file.exists()])
+        if not (context or content["current-context"]):
+            raise ConfigError(f"kubeconfig {path} cannot be used: it has no current-context. Pass --context")
         load: Any = load_kube_config_from_dict
         load(content, context=context, client_configuration=configuration)
     except (ConfigException, OSError, ValueError, KeyError, TypeError) as error:

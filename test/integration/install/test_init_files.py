@@ -102,6 +102,21 @@ def test_edits_of_the_file_and_the_watts_flag_are_shown_and_applied(lab, node):
 
 
 @pytest.mark.exhaustive
+def test_file_from_windows_with_a_price_and_an_empty_key_is_applied_with_a_warning(lab, node):
+    spec = "  energy: {pricePerKWh: 0.32, currency: EUR}\n  nodeLabels: {backup: no}\n  wakeOnDemand:\n"
+    text = re.sub(r"  wakeOnDemand:\n(    .*\n)+", spec, lab.file.read_text())
+    lab.file.write_text(text, encoding="utf-16", newline="\r\n")
+
+    output = lab.init(node, f"--file={lab.file}", "--watts=6.5", "--apply", "--timeout=0", code=1).stdout
+
+    assert "spec.wakeOnDemand is empty, so wake on demand is off" in output
+    assert 'It is used as text. Write "no"' in output
+    group = get(lab, Group, lab.pool).spec
+    assert (group.wake_on_demand, group.energy.price_per_kwh, group.node_labels) == (None, "0.32", {"backup": "no"})
+    assert get(lab, Node, node).spec.watts.idle == 6.5
+
+
+@pytest.mark.exhaustive
 def test_move_of_a_slot_from_git_changes_only_the_files(lab, node):
     labels = {"kustomize.toolkit.fluxcd.io/name": "pools"}
     lab.cluster.client.patch(Node, node, POOLS_NAMESPACE, MergePatch({"metadata": {"labels": labels}}))

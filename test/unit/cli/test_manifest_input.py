@@ -92,3 +92,9 @@ def test_file_from_windows_is_edited_and_saved_as_utf_8(open_file, encoding):
     file.save()
 
     assert file.path.read_bytes() == text.replace("Check:", "Check: {ssh: {host: nas}}").encode()
+
+
+def test_documents_with_carriage_returns_as_line_ends_are_told_apart(open_file):
+    file = open_file((manifest("Group", "{}") + manifest("Node", "{}")).replace("\n", "\r"))
+    file.remove_slot("a")
+    assert (list(file.bodies(Group)), list(file.bodies(Node))) == (["a"], [])

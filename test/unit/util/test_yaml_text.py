@@ -80,3 +80,9 @@ def test_kubeconfig_from_windows_keeps_names_and_token_as_typed(tmp_path, encodi
     assert (config.namespace, config.authorization()) == ("010", "Bearer 0123")
     assert (minimal.namespace, minimal.token()) == ("010", "0123")
     assert config.make_pool(1).cert_reqs.name == minimal.tls.verify_mode.name == "CERT_REQUIRED"
+
+
+def test_empty_kubeconfig_is_rejected_for_its_missing_context(tmp_path):
+    (path := tmp_path / "config").touch()
+    with pytest.raises(ConfigError, match="it has no current-context"):
+        load_config(str(path), environ={})
