@@ -39,6 +39,8 @@ MAX_STORED_TOPICS_LENGTH: Final = 500_000
 """How many characters of stored topics one connection cleans up. A client can store more than fit in memory."""
 _LEASE_INTERVAL: Final = 15.0
 """Seconds between two reads of the operator's Lease. It is also read before commands run."""
+_LEASE_RETRY_INTERVAL: Final = 2.0
+"""The same while the operator is not known to run."""
 _LIVENESS_TIMEOUT: Final = 300.0
 _RECONNECT_BACKOFF: Final = BackoffOptions(base=0.5, cap=15.0)
 _log = structlog.get_logger(__name__)
@@ -96,6 +98,7 @@ class Bridge:
         self._conflict = ""
         self._has_old_entities = False
         self._operator = OperatorStatus.NO_ANSWER
+        self._has_lease_read_failed = False
         self._active_at = self._lease_due_at = self._clock.monotonic()
         for informer in cache.informers():
             informer.add_handler(lambda _: self._wake(), name="home-assistant", direct=True)
@@ -177,8 +180,7 @@ class Bridge:
     def _update(self, connection: Connection) -> None:
         topics = self._topics
         if self._inbox.are_commands_due or self._clock.monotonic() >= self._lease_due_at:
-            self._operator = self._read_operator_status()
-            self._lease_due_at = self._clock.monotonic() + _LEASE_INTERVAL
+            self._check_operator()
         snapshot = snapshot_from_cache(self._cache, self._clock.now())
         devices = self._reader.read(replace(snapshot, operator=self._operator))
         controls = {
@@ -233,12 +235,18 @@ class Bridge:
                 if topic == self._topics.availability:
                     _log.info("published the availability", availability=payload, cluster=self._topics.cluster)
 
-    def _read_operator_status(self) -> OperatorStatus:
+    def _check_operator(self) -> None:
+        """Read the operator's Lease. Brief failures are normal, so the last answer outlives the first one."""
         try:
             with time_limit(self._clock, MAX_INTERVAL):
-                return read_operator_status(self._runner.actor.client, self._clock)
+                answer = read_operator_status(self._runner.actor.client, self._clock)
         except ApiError:
-            return OperatorStatus.NO_ANSWER
+            answer = OperatorStatus.NO_ANSWER
+        if answer is not OperatorStatus.NO_ANSWER or self._has_lease_read_failed:
+            self._operator = answer
+        self._has_lease_read_failed = answer is OperatorStatus.NO_ANSWER
+        interval = _LEASE_INTERVAL if answer is OperatorStatus.RUNNING else _LEASE_RETRY_INTERVAL
+        self._lease_due_at = self._clock.monotonic() + interval
 
     def _is_stale(self) -> bool:
         now = self._clock.monotonic()

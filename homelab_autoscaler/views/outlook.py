@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client, Clock
     from homelab_autoscaler.views.machine import MachineObjects
 
-_SETTINGS: Final = Settings()
+_SETTINGS: Final = Settings.model_construct()
 """Only the length of some waits depends on the operator's own settings."""
 
 
@@ -100,11 +100,11 @@ class Outlook:
         """Return what follows the mode *on*, which ends at `until`."""
         snapshot = self._with_mode(on=On(until))
         forecast, freeze = self._power_on(snapshot, MANUAL), snapshot.freeze
-        if until is None or freeze is None or freeze.until is None:
+        if until is None or freeze is None or freeze.until is None or self.why_unattended:
             return forecast
         if freeze.until < until:
             return forecast._replace(text=f"{forecast.text}. The freeze counts toward its time on")
-        return forecast._replace(text=f"{forecast.text}. Otherwise, its mode returns to auto before the freeze ends")
+        return forecast._replace(text=f"{forecast.text}. Its mode returns to auto before the freeze ends")
 
     def after_wake(self) -> Forecast:
         """Return what follows `wake` or `run`, which keep the mode."""

@@ -68,7 +68,7 @@ def test_schedule_shows_timeline_and_sets_and_clears_override(bare_sandbox):
     state = json.loads(lab.cli("schedule", "office", "-o", "json").stdout)
     assert (state["open"], state["nextChange"]) == (True, f"{end:%Y-%m-%dT}00:00:00Z")
     again = lab.cli("schedule", "office", "--follow")
-    assert again.stdout.splitlines()[0] == following.stdout.splitlines()[0]
+    assert again.stdout.splitlines()[0] == 'schedule "office" follows its normal hours again'
 
     past_lines = lab.cli("schedule", "office", "--at", "2026-01-05T12:00", "--days", "2").stdout.splitlines()
     assert past_lines[3:5] == [f"Mon 05 Jan {'█' * 48}", "                                   ▲ 12:00"]

@@ -260,13 +260,13 @@ def _mode_actions(
     snapshot: SlotSnapshot, commands: CommandBuilder, closed_schedule: ClosedSchedule | None
 ) -> Iterator[Action]:
     slot, stored, mode = snapshot.slot, snapshot.stored_requests, current_mode(snapshot.slot, snapshot.now)[0]
-    is_up = snapshot.live_claim or snapshot.is_running
+    is_up, later = snapshot.live_claim or snapshot.is_running, " after the freeze" if snapshot.freeze else ""
     if closed_schedule is not None and closed_schedule.kill_switch:
         yield Action("To allow a power-on again, set spec.killSwitch of the ScheduledMachine to false", None)
     elif why_claim_rejected(slot, snapshot.group):
         yield commands.suggest("Show what the pool is waiting for", "ups", "status")
     elif not (mode is Mode.ON and snapshot.live_claim):  # Without a claim, `on` also ends the backoff.
-        yield commands.suggest(f"{'Keep' if is_up else 'Power'} the machine on", "on", slot.name)
+        yield commands.suggest(f"{'Keep' if is_up else 'Power'} the machine on{later}", "on", slot.name)
     if needs_retest(slot):
         text = "Test its changed startup settings, while you can reach its power button"
         yield commands.suggest(text, "power", "test", slot.name, "--yes")
@@ -280,7 +280,7 @@ def _mode_actions(
         caveat = " when it is not in use" if slot.spec.activity_check else ""
         caveat = caveat if snapshot.responds else " only if it responds"
         end = () if snapshot.live_claim else ("--for", "10m")  # Without a request, it then stays off anyway.
-        yield commands.suggest(f"Power it off{caveat}{risk}", "off", slot.name, *end)
+        yield commands.suggest(f"Power it off{later}{caveat}{risk}", "off", slot.name, *end)
 
 
 def _status_actions(snapshot: SlotSnapshot, status: DisplayStatus, commands: CommandBuilder) -> Iterator[Action]:

@@ -173,7 +173,7 @@ def test_auto_reports_that_power_off_needs_the_kubelet(cluster):
     reboot(cluster, with_kubelet=False)
     cluster.run(60)
     messages = modes.set_auto(Actor(cluster.client, cluster.clock), cluster.slot()).messages
-    assert "only if it responds" in " ".join(messages)
+    assert "not powered off yet: the machine does not respond" in " ".join(messages)
 
 
 @pytest.mark.exhaustive

@@ -48,7 +48,7 @@ def start_and_change(cluster, **machine):
 
 
 def test_machine_stays_on_with_the_reason_and_fix_until_a_test_passes(cluster):
-    assert "left on, because its startup settings have changed" in start_and_change(cluster)
+    assert "is not powered off: its startup settings have changed" in start_and_change(cluster)
     findings = check_power_control(DoctorState(DoctorTarget((NAMESPACE,)), slots=(cluster.slot(),)))
     for text in (run_cli(cluster, "status -o wide"), run_cli(cluster, "explain m"), str(list(findings))):
         words = " ".join(text.split())

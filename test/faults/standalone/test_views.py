@@ -142,7 +142,7 @@ STATES = {
     "released while silent": (
         CHECKED,
         [ON, "silence", 20, "auto m", 30],
-        ["off only if it responds", "powered off only after its boot", "m - maybe"],
+        ["output: m is not powered off yet", "powered off only after its boot", "m - maybe"],
     ),
     "in use": (CHECKED, ["shorten idle timeout", "use", *EXPIRED], ["m On auto .* in use: smbd", "off m --force"]),
     "forced": (
@@ -165,7 +165,11 @@ STATES = {
         [*EXPIRED, "auto m"],
         ["Only a user or a power cut", "off m --for", "menu: Set to off", "running=True"],
     ),
-    "no check, released": (NO_CHECK, [ON, "auto m", 60], ["output: .* will be left on", "running=True"]),
+    "no check, released": (
+        NO_CHECK,
+        [ON, "auto m", 60],
+        ["output: .* is not powered off: it has no activity check", "running=True"],
+    ),
     "kept off": (NO_CHECK, [*EXPIRED, "off m --wait"], ["output: .* m is off", "m is Off: set to off"]),
     "wake-only, claimed": (
         WAKE_ONLY,
@@ -175,12 +179,12 @@ STATES = {
     "wake-only": (
         WAKE_ONLY,
         [ON, "auto m", 10],
-        ["will be left on", "m is set to auto", "never powers it off"],
+        ["not powered off: it has no shutdown method", "m is set to auto", "operator does not power it off"],
     ),
     "wake-only, kept off": (
         WAKE_ONLY,
         [ON, "off m --wait", 10],
-        ['only means "do not wake"', "Error: m is not off"],
+        ["output: .* so the operator only wakes it", "Error: m is not off"],
     ),
     "wake-only, asleep": (WAKE_ONLY, [*EXPIRED, "press button", 100], ["m Off auto", "running=False"]),
     "failed boot": (CHECKED, ["silence", "claim once", 700], ["m is Off: its last boot failed", "m - maybe"]),
@@ -203,7 +207,7 @@ STATES = {
         [ON, "forbid probes", 5, "off m --wait"],
         ["Error: m is not off", "m Problem off", "m - maybe", "running=None", "FAIL Probes .*probes.allowed"],
     ),
-    "window open": (NO_CHECK, ["add schedule", 400], ["Skip this window: .* left on"]),
+    "window open": (NO_CHECK, ["add schedule", 400], ["Skip this window: .*not powered off: it has no activity check"]),
     "window closed": (NO_CHECK, ["add schedule", 1300], ["Only a user or a power cut"]),
     "window closed in use": (CHECKED, ["use", "add schedule", 1300], ["in use: smbd"]),
 }

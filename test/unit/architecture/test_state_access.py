@@ -60,6 +60,7 @@ READABLE_STATUS_FIELDS = {
     "meters": "a power Job is told which meters have worked before; it never selects an operation",
     "model_copy": "not a field: the UPS controller builds the status that it writes",
     "probe": "the observation of a standalone machine; a guard waits until this process has confirmed it",
+    "obstacles": "the status writer compares it",
     "power_off_delays": "the status writer compares it, and the reason for the display status lists it",
     "requests": "the status writer compares it, and `explain` reads it outside the operator",
     "ups": "the state of a power cut and its timers must survive a restart",
