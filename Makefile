@@ -3,7 +3,6 @@
 
 # Python 3.15 has no wheel of atheris, and its wheel of orjson needs a newer glibc than that of Debian 12.
 PYTHON_VERSION := $(shell cat .python-version)
-PYTHON ?= $(shell python$(PYTHON_VERSION) --version >/dev/null 2>&1 && echo python$(PYTHON_VERSION) || echo python3)
 VENV ?= .venv
 BIN := $(VENV)/bin
 
@@ -19,7 +18,7 @@ export UV_PYTHON_DOWNLOADS := never
 # Parallel targets are safe: uv locks the environment, and all lock files agree on the version of each package.
 INSTALLED := $(VENV)/.installed
 UV = $(PYTHON) hack/run_uv.py $(VENV)
-INSTALL_LOCKED = $(UV) pip install --quiet --no-deps --require-hashes
+INSTALL_LOCKED = $(WITH_FIX) $(UV) pip install --quiet --no-deps --only-binary=:all: --require-hashes
 INSTALL_PROJECT := $(BIN)/uv pip install --quiet --offline --no-deps --no-sources --no-build-isolation \
 	-e . -e sandbox -e simulation
 TEST_LOCKS := installer demo runtime test docs kubectl
@@ -28,17 +27,55 @@ TEST_LOCKS := installer demo runtime test docs kubectl
 PROJECT_ENV := $(INSTALLED)-project
 TEST_ENV := $(INSTALLED)-bytecode
 
-CHECK_PYTHON := import sys; sys.version_info >= (3, 14) or sys.exit( \
-	"%s is Python %s, but 3.14 or later is required. Run make with PYTHON=/path/to/python3.14." \
-	% (sys.executable, sys.version.split()[0]))
+# The quoted path of the Python behind a command, a shim or a virtual environment. It is empty if that does not run.
+executable = $(shell $(1) -c 'import os, shlex, sys; print(shlex.quote(os.path.realpath(sys.executable)))' 2>/dev/null)
+DOWNLOADED_PYTHON := build/python/python$(PYTHON_VERSION)
+PREFERRED_PYTHON = $(or $(call executable,python$(PYTHON_VERSION)),$(call executable,$(DOWNLOADED_PYTHON)))
+# In this folder, the shims of pyenv run only the version in .python-version.
+OTHER_PYTHON = $(or $(call executable,cd / && python3.15),$(call executable,cd / && python3),python3)
+# A working environment, or one that VENV names, keeps its Python until PYTHON names another one.
+KEPT_PYTHON = $(if $(wildcard $(PROJECT_ENV))$(filter-out .venv,$(VENV)),$(call executable,$(BIN)/python))
+ifndef PYTHON
+PYTHON := $(or $(KEPT_PYTHON),$(PREFERRED_PYTHON),$(OTHER_PYTHON))
+endif
+NEW_VENV := $(shell test $(BIN)/python -ef $(or $(call executable,$(PYTHON)),'') || echo new-venv)
 
-$(INSTALLED)-installer: requirements/installer.lock
-	@test -x $(BIN)/python || { $(PYTHON) -c '$(CHECK_PYTHON)' && $(PYTHON) -m venv --without-pip $(VENV); }
+# For a script that may reject its Python: the command that repeats this call of make with the preferred one.
+REPEAT = $(strip make $(MAKECMDGOALS) $(filter-out PYTHON=%,$(MAKEOVERRIDES)))
+ON_PATH = $(if $(call executable,python$(PYTHON_VERSION)),python$(PYTHON_VERSION))
+PYTHON_FIX = $(if $(PREFERRED_PYTHON),,make python && )$(REPEAT) PYTHON=$(or $(ON_PATH),$(DOWNLOADED_PYTHON))
+WITH_FIX = PYTHON_FIX='$(subst ','\'',$(PYTHON_FIX))'
+CHECK_PYTHON = $(WITH_FIX) $(PYTHON) -c 'import os, sys; sys.version_info >= (3, 14) or sys.exit( \
+	"%s is Python %s, but 3.14 or later is required. Run: %s" \
+	% (sys.executable, sys.version.split()[0], os.environ["PYTHON_FIX"]))'
+
+# --clear deletes the whole folder, so it is only used on a virtual environment.
+.PHONY: new-venv
+new-venv:
+	@$(CHECK_PYTHON)
+	@$(PYTHON) -m venv --without-pip $(if $(wildcard $(VENV)/pyvenv.cfg),--clear) $(VENV)
+
+# Download the preferred Python into build/python. This needs no root.
+.PHONY: python
+python:
+	@echo "Downloading Python $(PYTHON_VERSION) into build/python" >&2
+	@rm -rf build/python && mkdir -p build/python
+ifneq ($(shell command -v micromamba),)
+	@micromamba create -q -y -c conda-forge -p "$(CURDIR)/build/python/cpython-conda" python=$(PYTHON_VERSION)
+else
+	@$(PYTHON) -m venv --without-pip build/python/installer
+	@$(PYTHON) hack/run_uv.py build/python/installer --bootstrap
+	@UV_PYTHON_DOWNLOADS=manual $(PYTHON) hack/run_uv.py build/python/installer \
+		python install --quiet --no-bin --install-dir build/python $(PYTHON_VERSION)
+endif
+	@cd build/python && set -- cpython-*/bin/python$(PYTHON_VERSION) && ln -s "$$1" python$(PYTHON_VERSION)
+
+$(INSTALLED)-installer: requirements/installer.lock $(NEW_VENV)
 	@echo "Installing uv into $(VENV)" >&2
 	@$(UV) --bootstrap
 	@touch $@
 
-$(INSTALLED)-%: requirements/%.lock | $(INSTALLED)-installer
+$(INSTALLED)-%: requirements/%.lock $(NEW_VENV) | $(INSTALLED)-installer
 	@echo "Installing $< into $(VENV)" >&2
 	@$(INSTALL_LOCKED) --python $(BIN)/python -r $<
 	@touch $@
@@ -136,7 +173,7 @@ IMAGE_FLAGS = $(ENGINE:%=--engine=%) $(if $(PLATFORM),--platform='$(PLATFORM)') 
 # HELM_FLAGS reaches the script in the environment, so its quotes are kept.
 .PHONY: install
 install: ## Build the image, install or upgrade the operator, and install the CLI (REGISTRY=registry.example/me)
-	@$(PYTHON) -c '$(CHECK_PYTHON)'
+	@$(CHECK_PYTHON)
 	@$(PYTHON) hack/install.py --registry=$(REGISTRY) $(if $(filter 1,$(INSECURE)),--insecure) $(IMAGE_FLAGS)
 
 # Build the container image (IMAGE=name:tag PLATFORM=linux/arm64).

@@ -5,16 +5,20 @@ import only the standard library.
 
 Usage: run_uv.py VENV --bootstrap    install uv into the virtual environment VENV with pip
        run_uv.py VENV ARGUMENT...    run the uv of VENV
+
+If a package has no build for this Python, the script prints the command in the variable PYTHON_FIX.
 """
 
 import ast
 import importlib.metadata
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
 
-INSTALLER_LOCK = Path(__file__).resolve().parents[1] / "requirements" / "installer.lock"
+ROOT = Path(__file__).resolve().parents[1]
+INSTALLER_LOCK = ROOT / "requirements" / "installer.lock"
 MINIMUM_PIP = (22, 3)  # the first version with the --python option
 UV_VARIABLES = {
     "index-url": ("UV_DEFAULT_INDEX",),
@@ -65,6 +69,15 @@ def uv_environment(pip: list[str]) -> dict[str, str]:
     return variables | {name: value for name, value in os.environ.items() if name.startswith("UV_")}
 
 
+def explain_missing_wheel(errors: str) -> str:
+    """Return a message if uv found no build of a package and the preferred Python may have one, or an empty text."""
+    missing = re.search(r"(\S+)\s+has\s+no\s+(usable\s+)?wheels", errors)
+    version, fix = f"{sys.version_info.major}.{sys.version_info.minor}", os.environ.get("PYTHON_FIX")
+    if not missing or not fix or version == (ROOT / ".python-version").read_text("utf-8").strip():
+        return ""
+    return f"{missing[1]} has no build for Python {version} on this system. Run: {fix}\n"
+
+
 def main() -> int:
     """Return the exit code of pip or uv."""
     venv, arguments = Path(sys.argv[1]), sys.argv[2:]
@@ -72,7 +85,10 @@ def main() -> int:
     if arguments == ["--bootstrap"]:
         options = ["--quiet", "--disable-pip-version-check", "--no-compile", "--require-hashes", "--only-binary=:all:"]
         return subprocess.call([*pip, "--python", venv / "bin" / "python", "install", *options, "-r", INSTALLER_LOCK])
-    return subprocess.call([venv / "bin" / "uv", *arguments], env=uv_environment(pip))
+    command = [venv / "bin" / "uv", *arguments]
+    result = subprocess.run(command, env=uv_environment(pip), stderr=subprocess.PIPE, text=True, check=False)
+    sys.stderr.write(explain_missing_wheel(result.stderr) or result.stderr)
+    return result.returncode
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 import os
 import re
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -27,6 +28,22 @@ def run(*command):
 def test_target_installs_only_its_own_lock_files(arguments, locks, tmp_path):
     commands = run("make", "--dry-run", f"VENV={tmp_path}", *arguments)
     assert set(re.findall(r"--require-hashes .*-r requirements/(\w+)\.lock", commands)) == locks
+
+
+@pytest.mark.slow
+def test_environment_is_replaced_only_if_another_python_is_requested(tmp_path):
+    (tmp_path / "bin").mkdir()
+    (tmp_path / "pyvenv.cfg").touch()
+    (tmp_path / "bin" / "python").symlink_to(sys.executable)
+    demo = ("make", "--dry-run", "demo", f"VENV={tmp_path}")
+    assert "-m venv" not in run(*demo) + run(*demo, f"PYTHON={sys.executable}")
+    (tmp_path / "bin" / "python").unlink()
+    (tmp_path / "bin" / "python").touch(0o755)
+    for stamp in ("installer", "demo", "project"):
+        (tmp_path / f".installed-{stamp}").touch()
+    commands = run(*demo, f"PYTHON={sys.executable}", "ARGS=--reclaim")
+    assert f"--clear {tmp_path}" in commands
+    assert re.search("PYTHON_FIX='[^']*make demo [^']*ARGS=--reclaim[^']* PYTHON=.* --only-binary.*demo.lock", commands)
 
 
 def test_workflows_and_hooks_call_only_existing_targets():

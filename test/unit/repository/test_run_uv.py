@@ -71,3 +71,22 @@ def test_uv_installs_from_the_configured_mirror(pip_conf, variables, mirror, tmp
     subprocess.run([sys.executable, SCRIPT, tmp_path, *install, "mirrored"], env=environment, check=True, timeout=60)
 
     assert (tmp_path / "lib" / "mirrored.py").exists()
+
+
+@pytest.mark.exhaustive
+def test_package_without_a_build_for_this_python_gets_the_command_for_the_preferred_one(tmp_path):
+    for folder in ("bin", "hack"):
+        (tmp_path / folder).mkdir()
+    (tmp_path / "bin" / "uv").symlink_to(find_uv_bin())
+    (tmp_path / ".python-version").write_text("3.0\n")
+    (tmp_path / "native-1.tar.gz").touch()
+    install = ["pip", "install", "--no-config", "--no-index", f"--find-links={tmp_path}", "--only-binary=:all:"]
+    install += [f"--python={sys.executable}", f"--target={tmp_path / 'lib'}", "native==1"]
+    command = [sys.executable, SCRIPT.copy_into(tmp_path / "hack"), tmp_path, *install]
+    environment = os.environ | {"PYTHON_FIX": "make demo PYTHON=other"}
+
+    result = subprocess.run(command, env=environment, capture_output=True, text=True, check=False, timeout=60)
+
+    assert result.returncode == 1
+    assert result.stderr.startswith("native==1 has no build for Python 3.")
+    assert result.stderr.endswith(" on this system. Run: make demo PYTHON=other\n")
