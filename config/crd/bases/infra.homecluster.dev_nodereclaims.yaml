@@ -166,6 +166,7 @@ spec:
                       description: UID of the pod.
                       type: string
                       maxLength: 64
+                x-kubernetes-list-type: atomic
                 maxItems: 220
               observedGeneration:
                 description: Generation of the spec that this status describes.
