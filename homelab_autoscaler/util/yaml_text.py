@@ -182,6 +182,8 @@ def _in_one_line(limits: Limits) -> Iterator[None]:
         raise YamlError(f"invalid YAML in line {line}, column {column}: {problem}") from None
     except yaml.reader.ReaderError as error:
         raise YamlError(f"byte {error.position + 1} is not text. Save the file as UTF-8") from None
+    except UnicodeDecodeError:  # From the %-escapes of a tag.
+        raise YamlError("a value that starts with ! is not a valid tag. Quote it") from None
 
 
 @dataclass(slots=True)

@@ -31,6 +31,7 @@ REJECTED = {
     "dashes": ("- " * 3000, "more than 64 levels"),
     "tab": ("a:\n\tb: c", "line 2, column 1: .* Indent with spaces"),
     "tag": ("a: !!python/name:os.getcwd", "line 1, column 4: .* quote a value"),
+    "escape in a tag": ("a: !%C0%80 b", "not a valid tag"),
     "list as key": ("[a]: b", "line 1, column 1"),
     "control character": ("a: \x1b", "byte 4 is not text"),
     "two documents": ("a: b\n---\nc: d", "2 YAML documents"),
