@@ -66,6 +66,11 @@ def sign_in_with_token(window, port, token, state="Live"):
     return page
 
 
+def go_to(page, path):
+    """Open a path below /dashboard on the server of the current page."""
+    page.goto(f"{page.url.partition('/dashboard')[0]}/dashboard{path}")
+
+
 def row(page, name):
     return page.locator(f'[id="row/homelab/{name}"]')
 

@@ -1,5 +1,6 @@
 """Adds objects to a machine of the sample homelab. Their names contain the machine's, so that tests can remove them."""
 
+import contextlib
 from datetime import UTC, datetime
 
 from sample_homelab import SCHEDULE_VERSION
@@ -49,3 +50,16 @@ def start(homelab, machine):
     add_claim(homelab, machine)
     add_pod(homelab, machine)
     homelab.report("Node", machine, {"phase": "ready", "displayStatus": "On"})
+
+
+@contextlib.contextmanager
+def noticed_stop(homelab, client, **options):
+    """Stop the operator, and wait until the client's web UI has noticed the stop and, afterwards, the restart."""
+
+    def is_running():
+        return client.get("/api/v1/machines/homelab/rack-4").json["operatorRunning"]
+
+    with homelab.stopped_operator(**options):
+        homelab.plane.eventually(lambda: not is_running(), "the stop is noticed")
+        yield
+    homelab.plane.eventually(is_running, "the restart is noticed")

@@ -187,7 +187,7 @@ def test_form_shows_its_time_zone_and_keeps_the_values_after_an_error(homelab, a
 def test_on_in_a_frozen_pool_warns_whether_it_expires_before_the_freeze_ends(alice, machine):
     alice.act(f"pools/homelab/{machine}/freeze", {"for": "6h"})
     for body, pattern in (
-        ({"for": "1h"}, "its mode returns to auto before the freeze ends"),
+        ({"for": "1h"}, "mode returns to auto before the freeze ends"),
         ({"for": "7h"}, "counts toward its time on"),
         ({}, "^nothing happens to .* is frozen until"),
     ):
@@ -276,7 +276,7 @@ def test_closing_an_open_window_asks_first_and_can_be_undone(homelab, alice, mac
     skipped = override(homelab, machine)
     alice.submit(url)
     assert (skipped.endswith("/off"), override(homelab, machine)) == (True, skipped)
-    assert "is skipped until" in alice.get(f"/api/v1/machines/homelab/{machine}").json["explanation"]["next"]
+    assert "is skipped until" in alice.get(f"/dashboard/machines/homelab/{machine}").text
     assert "follows its normal hours again" in alice.submit(alice.menu(key)["Undo the skip"]).text
     assert datetime.fromisoformat(override(homelab, machine).removesuffix("/off")) <= datetime.now(UTC)
 
@@ -513,7 +513,7 @@ def test_responses_match_the_served_openapi_description(homelab, alice, machine)
 
 @pytest.mark.parametrize(
     ("spec", "effect"),
-    [({}, "will be powered off."), ({"shutdownPodSpec": None}, "no shutdown method")],
+    [({}, "will be powered off when no pod mounts"), ({"shutdownPodSpec": None}, "no shutdown method")],
 )
 def test_off_for_a_standalone_machine_says_whether_it_is_powered_off(homelab, alice, machine, spec, effect):
     make_standalone(homelab, machine, **spec)

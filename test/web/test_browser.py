@@ -69,6 +69,7 @@ def test_pages_are_complete_without_javascript(chromium, origin):
         for part, text in expected.items():
             expect(page.locator(f"#{part}:visible")).to_contain_text(text)
         row(page, "rack-1").get_by_role("link").click()
+        page.get_by_text("For administrators").click()
         expected = {
             "requests": "pod ai/ollama-0, while it needs the machine",
             "details": "Rule",
@@ -86,11 +87,12 @@ def test_keyboard_can_open_a_machine_and_copy_a_command(window, origin):
     page = open_tab(window, origin)
     expect(row(page, "rack-2")).to_contain_text("requested by a user (bob), until")
     expect(row(page, "rack-3")).to_contain_text("must boot within")
-    for key in ("Tab", "Tab", "Tab", "Enter"):
+    for key in ("Tab", "Tab", "Tab", "Tab", "Enter"):
         page.keyboard.press(key)
     page.wait_for_url(f"**{MACHINE}/rack-1")
     expect(page.locator("#live")).to_have_text("Live")
-    for key in ("Tab", "Tab", "Tab", "Enter"):
+    page.get_by_text("For administrators").focus()
+    for key in ("Enter", "Tab", "Enter"):
         page.keyboard.press(key)
     copied = eventually(lambda: page.evaluate("navigator.clipboard.readText()"), "something is copied")
     assert copied == "homelab-autoscaler on rack-1 -n homelab"

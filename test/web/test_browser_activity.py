@@ -44,12 +44,16 @@ def test_machine_in_use_shows_the_reason_as_text_and_how_to_power_it_off(lab, pa
     replace_answer(lab, Activity.IN_USE, REASON)
     row = page.locator(f'[id="row/{lab.pool.namespace}/{lab.machine}"]')
     expect(row.get_by_text(f"in use: {REASON}")).to_be_visible()
+    expect(row).to_contain_text("Next check")
     expect(page.locator("main img")).to_have_count(0)
     assert_usable(page)
 
     row.get_by_role("link").first.tap()
     expect(page.locator("#machine").get_by_text(f"in use: {REASON}").first).to_be_visible()
     expect(page.locator("main img")).to_have_count(0)
+    expect(page.locator("#next_check")).to_have_text(re.compile(r"Next check (in \d+[sm]|now)\."))
+    expect(page.locator("#machine")).not_to_contain_text("InUse")
+    page.get_by_text("For administrators").tap()
     expect(page.locator("#actions")).to_contain_text(f"off {lab.machine} --force")
     assert_usable(page)
 

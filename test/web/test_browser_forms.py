@@ -5,8 +5,8 @@ from datetime import UTC, datetime, timedelta
 from unittest.mock import Mock
 
 import pytest
-from browser_helpers import PHONE, assert_usable, expect, row
-from sample_machines import add_cluster_api_machine, add_pod, add_schedule, start
+from browser_helpers import PHONE, assert_usable, expect, go_to, row
+from sample_machines import add_cluster_api_machine, add_pod, add_schedule, noticed_stop, start
 from web_site import GROUPS, READ, create_user
 
 from homelab_api.v2alpha1 import SlotCondition
@@ -17,10 +17,6 @@ pytestmark = [pytest.mark.browser, pytest.mark.timeout(300)]
 
 JARGON = re.compile(r"\b(claims?|slots?|spec\.\w+|kubectl|serviceaccount|([A-Z][a-z]+){2,})\b")
 WITH_FIELDS = [control for control in CONTROLS if {"for", "reason"} & set(control.body.field_names())]
-
-
-def go_to(page, path):
-    page.goto(re.sub(r"/dashboard.*", f"/dashboard{path}", page.url))
 
 
 def wait_until_on(homelab, alice, machine):
@@ -88,7 +84,7 @@ def test_form_keeps_its_input_if_the_operator_stops_or_the_api_server_fails(
         expect(page.get_by_role("alert")).to_contain_text(problem)
         assert {field.input_value() for field in fields.all()} == {"90 min"}
 
-    with homelab.stopped_operator():
+    with noticed_stop(homelab, alice):
         assert_asks_again("Nothing was changed")
     with monkeypatch.context() as failing:
         failing.setattr(control.target, "read_again", Mock(side_effect=ApiError("etcd is down", status=500)))

@@ -5,24 +5,26 @@ import re
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from browser_helpers import PHONE, assert_usable, expect, row
+from browser_helpers import PHONE, assert_usable, expect, go_to, open_tab, open_window, row, sign_in_with_token
+from harness.faults.proxy import ApiProxy
 from sample_homelab import SCHEDULE_VERSION
-from sample_machines import add_cluster_api_machine, add_schedule, start
+from sample_machines import add_cluster_api_machine, add_schedule, noticed_stop, start
 
-from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED
+from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ANNOTATION_RECLAIM_DISABLED_FIELD
 from homelab_autoscaler.actions.access import Action
 from homelab_autoscaler.claim.sources import MANUAL
 from homelab_autoscaler.lifecycle.rules.requests import MachineRequest
 from homelab_autoscaler.slot.requests import On
 from homelab_autoscaler.web.controls.table import CONTROLS
 from homelab_autoscaler.web.controls.targets import PoolTarget, ScheduleTarget
+from homelab_simulation.demo.processes import ChildProcesses
 
 pytestmark = [pytest.mark.browser, pytest.mark.timeout(300)]
 
 PROMISE = re.compile(
     r"\bwill (be|power|boot|leave|join)|(?<!no machine )(?<!machines )(?<!pool )\bis (then )?(powered|drained)\b"
     r"|leaves the cluster|joins the cluster|that are removed|operations resume|powers it o(n|ff)\b|must boot"
-    r"|wakes it\b|manages the power|next check",
+    r"|wakes it\b|manages the power|follows its schedule|next check",
     re.IGNORECASE,
 )
 OBSTACLES = {"stopped": "the operator is not running", "no-lease": "no running operator was found", "frozen": "frozen"}
@@ -43,8 +45,11 @@ def arrange(homelab, alice, machine, control):
     if is_cluster_api(control):
         add_cluster_api_machine(homelab, machine)
         if control.action is Action.RETURN:
-            patch = {"metadata": {"annotations": {ANNOTATION_RECLAIM_DISABLED: "1"}}, "spec": {"enabled": False}}
+            annotations = {ANNOTATION_RECLAIM_DISABLED: "1", ANNOTATION_RECLAIM_DISABLED_FIELD: "spec.enabled"}
+            patch = {"metadata": {"annotations": annotations}, "spec": {"enabled": False}}
             homelab.plane.client.patch(f"{homelab.path('ScheduledMachine', SCHEDULE_VERSION)}/{machine}", patch)
+            record = {"reclaim": {"requestedAt": homelab.ago(1), "handledAt": homelab.ago(1)}}
+            homelab.report("ScheduledMachine", machine, record, SCHEDULE_VERSION)
         return
     if control.action not in POWER_ON:
         start(homelab, machine)
@@ -65,7 +70,7 @@ def arrange(homelab, alice, machine, control):
 def open_form(page, homelab, alice, machine, control):
     path = control.path.format(namespace="homelab", name=machine)
     homelab.plane.eventually(lambda: alice.get(f"/dashboard{path}").status == 200, "the control is offered")
-    page.goto(re.sub(r"/dashboard.*", f"/dashboard{path}", page.url))
+    go_to(page, path)
 
 
 def promises(page):
@@ -79,8 +84,13 @@ def promises(page):
 @pytest.fixture(autouse=True)
 def quick_checks(monkeypatch):
     monkeypatch.setattr("homelab_autoscaler.web.source._OPERATOR_CHECK_INTERVAL", 0)
-    monkeypatch.setattr("homelab_autoscaler.web.pages._IDLE_REFRESH_INTERVAL", 0.3)
     monkeypatch.setattr("homelab_autoscaler.web.controls.runner._CACHE_WAIT_SECONDS", 1)
+
+
+@pytest.fixture(scope="module")
+def page(chromium, port, alice_token):
+    with open_window(chromium, **PHONE) as window:
+        yield sign_in_with_token(window, port, alice_token)
 
 
 @contextlib.contextmanager
@@ -89,15 +99,14 @@ def obstacle(state, homelab, alice, machine):
         assert alice.act(f"pools/homelab/{machine}/freeze", {"for": "6h"}).status == 200
         yield
         return
-    with homelab.stopped_operator(has_lease=state == "stopped"):
+    with noticed_stop(homelab, alice, has_lease=state == "stopped"):
         yield
-    homelab.plane.eventually(lambda: alice.get("/api/v1/machines/homelab/rack-1").json["operatorRunning"], "a leader")
 
 
-@pytest.mark.parametrize("state", ["stopped", "frozen", pytest.param("no-lease", marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize("state", ["stopped", "frozen"])
 @pytest.mark.parametrize("control", CONTROLS, ids=lambda control: f"{control.target.noun}-{control.action}")
-def test_control_promises_nothing_that_an_obstacle_prevents(sign_in, homelab, alice, machine, control, state):
-    page = sign_in(**PHONE)
+def test_control_promises_nothing_that_an_obstacle_prevents(page, homelab, alice, machine, control, state):
+    go_to(page, "/static/icon.svg")  # An open overview would be rendered again after each change.
     arrange(homelab, alice, machine, control)
     open_form(page, homelab, alice, machine, control)
     usual = page.locator("main").inner_text()
@@ -121,10 +130,10 @@ def test_control_promises_nothing_that_an_obstacle_prevents(sign_in, homelab, al
         assert promises(page) == []
 
 
-@pytest.mark.parametrize("state", ["stopped", "frozen"])
-def test_banner_and_badge_follow_the_obstacle_on_an_open_page(sign_in, homelab, alice, machine, state):
-    page = sign_in(**PHONE)
-    row(page, machine).get_by_role("link").first.tap()
+@pytest.mark.parametrize("state", OBSTACLES)
+def test_banner_and_badge_follow_the_obstacle_on_an_open_page(page, homelab, alice, machine, state, monkeypatch):
+    monkeypatch.setattr("homelab_autoscaler.web.pages._IDLE_REFRESH_INTERVAL", 0.5)
+    go_to(page, f"/machines/homelab/{machine}")
     expect(page.locator("#live")).to_have_text("Live")
     with obstacle(state, homelab, alice, machine):
         expect(page.locator("[data-badge]")).to_contain_text(OBSTACLES[state], ignore_case=True)
@@ -133,3 +142,25 @@ def test_banner_and_badge_follow_the_obstacle_on_an_open_page(sign_in, homelab, 
         if state == "frozen":
             page.locator("#freezes").get_by_role("button", name="Unfreeze").tap()
     expect(page.locator("#live")).to_have_text("Live")
+
+
+@pytest.mark.exhaustive
+def test_dashboard_is_not_live_and_offers_no_action_while_the_api_server_hangs(chromium, homelab, tmp_path):
+    with (
+        ApiProxy(str(homelab.plane.kubeconfig), tmp_path) as proxy,
+        ChildProcesses(tmp_path) as children,
+        open_window(chromium, **PHONE) as window,
+    ):
+        flags = [f"--kubeconfig={proxy.kubeconfig}", "--namespace=homelab", "--address=127.0.0.1:0"]
+        dashboard = children.start("dashboard", ["dashboard", *flags])
+        url = homelab.plane.eventually(lambda: re.search(r"http:\S+secret=\S+", dashboard.tail()), "the URL")[0]
+        page = open_tab(window, url)
+        assert promises(page)
+        hang = proxy.hold(lambda _: True, count=None)
+        expect(page.locator("#live")).to_have_text("Data may be old")
+        expect(page.locator("#operator_stopped")).to_contain_text("The API server does not answer")
+        assert promises(page) == []
+        row(page, "rack-4").get_by_label("On, not available").tap()
+        expect(page.locator(".unavailable:visible")).to_contain_text("The cluster does not answer")
+        hang.release()
+        expect(page.locator("#live")).to_have_text("Live")

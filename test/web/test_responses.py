@@ -244,7 +244,7 @@ def test_user_who_may_only_read_a_pod_gets_a_partial_explanation(homelab):
 
 @pytest.mark.slow
 def test_web_ui_without_sign_in_has_no_buttons_and_rejects_actions(origin):
-    assert "<summary" not in read_url(origin)
+    assert 'class="button"' not in read_url(origin)
     request = Request(f"{origin}/api/v1/machines/homelab/rack-4/on", b"{}", {"Content-Type": "application/json"})
     with pytest.raises(HTTPError, match="403") as error:
         open_url(request)

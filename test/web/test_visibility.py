@@ -104,7 +104,8 @@ def test_stream_needs_a_role_also_before_the_first_pool_exists():
 def test_viewer_sees_commands_instead_of_buttons_and_cannot_act(homelab, port, alice):
     viewer = WebClient(port, create_user(homelab.plane, "viewer", READ))
     for path in ("/dashboard", "/dashboard/machines/homelab/rack-1"):
-        assert ["<summary" in user.get(path).text for user in (alice, viewer)] == [True, False]
+        assert ["formaction" in user.get(path).text for user in (alice, viewer)] == [True, False]
+        assert "This needs the role operator" in viewer.get(path).text
     assert "homelab-autoscaler auto rack-2" in viewer.get("/dashboard/machines/homelab/rack-2").text
     objects = {"machines": "rack-2", "pools": "rack", "schedules": "builds"}
     for control in CONTROLS:

@@ -6,6 +6,7 @@ from datetime import timedelta
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_autoscaler.util.time_zones import zone_names, zone_or_utc
 from homelab_autoscaler.views.text import sentence
 from homelab_autoscaler.web.auth import csrf_field
@@ -50,7 +51,8 @@ async def submit_form(runner: ActionRunner, call: ActionCall, request: web.Reque
             with suppress(RequestError):
                 preview = await asyncio.to_thread(runner.preview, call)
         return _form_page(call, request, preview, sent, error)
-    names = (call.name, outcome.written and outcome.written.name)
+    slot_ref = outcome.written.spec.slot_ref if isinstance(outcome.written, ScheduledMachine) else None
+    names = (call.name, slot_ref.name if slot_ref else None)
     text, warning = (" ".join(sentence(line, *names) for line in part) for part in (outcome.messages, outcome.warnings))
     return await redirect_with_notice(request, _back_url(call, request), Notice(text, warning))
 

@@ -1,10 +1,9 @@
 """Builds the menu of a machine, a schedule or a pool: the actions that a user can use, and the reasons for the rest."""
 
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from urllib.parse import quote, urlencode
 
 from homelab_autoscaler.actions.access import Action, required_roles
-from homelab_autoscaler.slot.requests import Mode
 from homelab_autoscaler.views.machine import group_by_slot
 from homelab_autoscaler.views.operator import OperatorStatus
 from homelab_autoscaler.web.controls.offers import NotOffered, Offer
@@ -19,6 +18,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.views.models import Action as Suggestion
     from homelab_autoscaler.views.snapshot import PoolSnapshot
     from homelab_autoscaler.web.auth import User
+
+_MODES: Final = frozenset({Action.ON, Action.OFF, Action.AUTO})
 
 
 class Entry(NamedTuple):
@@ -47,12 +48,12 @@ class Menu(NamedTuple):
     @property
     def modes(self) -> list[Section]:
         """The sections of a machine's three-way control."""
-        return [section for section in self.sections if section.action in tuple(Mode)]
+        return [section for section in self.sections if section.action in _MODES]
 
     @property
     def others(self) -> list[Section]:
         """The sections that are not modes."""
-        return [section for section in self.sections if section.action not in tuple(Mode)]
+        return [section for section in self.sections if section.action not in _MODES]
 
     def find(self, action: str) -> Section | None:
         """Return the section of an action, or None."""

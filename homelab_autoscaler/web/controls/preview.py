@@ -55,9 +55,10 @@ def build_preview(user: User, target: Target, offer: Offer, operator: OperatorSt
     slot = slot_of(target)
     # A machine can start before the action takes effect, so its pods are listed even if the forecast removes none.
     pods = offer.removes(reader) if offer.removes and not (slot and slot.spec.probe) else None
-    text = sentence(forecast.text, slot and slot.name)
+    text = sentence(forecast.text, slot.name if slot else None)
     revision = digest(target.revision, offer.change, forecast, pods)
-    return Preview(target, offer, text, forecast.is_blocked, pods and _name_pods(user, target, pods), revision)
+    named_pods = _name_pods(user, target, pods) if pods else None
+    return Preview(target, offer, text, forecast.is_blocked, named_pods, revision)
 
 
 def _name_pods(user: User, target: Target, pods: AffectedPods) -> PodPreview:
