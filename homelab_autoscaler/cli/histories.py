@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.util.typed_text import fold
-from homelab_autoscaler.views.outage import read_ongoing_outage, with_outage
+from homelab_autoscaler.views.operator import read_operator
 from homelab_autoscaler.views.recorded import HistoryReader
 
 if TYPE_CHECKING:
@@ -36,8 +36,8 @@ def read_machines(
 
 def read_pools(cluster: Cluster, namespace: str) -> list[Group]:
     """Return the pools of a namespace, with any ongoing outage of the operator. Raises ApiError."""
-    outage = read_ongoing_outage(cluster.client, cluster.clock)
-    return [with_outage(group, outage) for group in cluster.client.list(Group, namespace).items]
+    operator, now = read_operator(cluster.client, cluster.clock), cluster.clock.now()
+    return [operator.with_outage(group, now) for group in cluster.client.list(Group, namespace).items]
 
 
 def _read_named(cluster: Cluster, name: str, now: datetime) -> RecordedMachine:

@@ -19,7 +19,7 @@ from homelab_autoscaler.home_assistant.ownership import TopicsInUseError, check_
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.cache.backoff import Backoff, BackoffOptions
 from homelab_autoscaler.runtime.deadline import time_limit
-from homelab_autoscaler.views.operator import OperatorStatus, read_operator_status
+from homelab_autoscaler.views.operator import OperatorReading, OperatorStatus, read_operator
 from homelab_autoscaler.views.snapshot import snapshot_from_cache
 
 if TYPE_CHECKING:
@@ -97,7 +97,7 @@ class Bridge:
         self._stale_since: float | None = None
         self._conflict = ""
         self._has_old_entities = False
-        self._operator = OperatorStatus.NO_ANSWER
+        self._operator = OperatorReading(OperatorStatus.NO_ANSWER)
         self._has_lease_read_failed = False
         self._active_at = self._lease_due_at = self._clock.monotonic()
         for informer in cache.informers():
@@ -182,7 +182,7 @@ class Bridge:
         if self._inbox.are_commands_due or self._clock.monotonic() >= self._lease_due_at:
             self._check_operator()
         snapshot = snapshot_from_cache(self._cache, self._clock.now())
-        devices = self._reader.read(replace(snapshot, operator=self._operator))
+        devices = self._reader.read(snapshot.with_operator(self._operator))
         controls = {
             topics.command(device.id, control): (device, control)
             for device in devices.values()
@@ -239,13 +239,13 @@ class Bridge:
         """Read the operator's Lease. Brief failures are normal, so the last answer outlives the first one."""
         try:
             with time_limit(self._clock, MAX_INTERVAL):
-                answer = read_operator_status(self._runner.actor.client, self._clock)
+                answer = read_operator(self._runner.actor.client, self._clock)
         except ApiError:
-            answer = OperatorStatus.NO_ANSWER
-        if answer is not OperatorStatus.NO_ANSWER or self._has_lease_read_failed:
+            answer = OperatorReading(OperatorStatus.NO_ANSWER)
+        if answer.status is not OperatorStatus.NO_ANSWER or self._has_lease_read_failed:
             self._operator = answer
-        self._has_lease_read_failed = answer is OperatorStatus.NO_ANSWER
-        interval = _LEASE_INTERVAL if answer is OperatorStatus.RUNNING else _LEASE_RETRY_INTERVAL
+        self._has_lease_read_failed = answer.status is OperatorStatus.NO_ANSWER
+        interval = _LEASE_INTERVAL if answer.status is OperatorStatus.RUNNING else _LEASE_RETRY_INTERVAL
         self._lease_due_at = self._clock.monotonic() + interval
 
     def _is_stale(self) -> bool:

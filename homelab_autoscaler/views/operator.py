@@ -2,9 +2,11 @@
 
 from datetime import timedelta
 from enum import Enum
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.core import Lease
+from homelab_api.v2alpha1.energy import ManagerOutage
+from homelab_autoscaler.energy.accounting import manager_outages
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.runtime import ForbiddenError
 
@@ -12,6 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from datetime import datetime
 
+    from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.runtime import Client, Clock
 
 MAX_CLOCK_SKEW: Final = timedelta(seconds=5)
@@ -56,7 +59,22 @@ class OperatorStatus(Enum):
         return f"{effect}, because {self.value}. {_FIX}"
 
 
-def read_operator_status(client: Client, clock: Clock) -> OperatorStatus:
+class OperatorReading(NamedTuple):
+    """The operator's status and, if it has stopped, when it last renewed its Lease."""
+
+    status: OperatorStatus
+    stopped_at: datetime | None = None
+
+    def with_outage(self, group: Group, now: datetime) -> Group:
+        """Return the pool with the ongoing outage, which its status lists only once the operator is back."""
+        if self.stopped_at is None:
+            return group
+        outage = ManagerOutage(start=self.stopped_at, until=now.replace(microsecond=0) + timedelta(seconds=1))
+        status = group.status.model_copy(update={"manager_outages": [*manager_outages(group), outage]})
+        return group.model_copy(update={"status": status})
+
+
+def read_operator(client: Client, clock: Clock) -> OperatorReading:
     """Return what the leader Lease shows. A caller that outlives a failed request uses `NO_ANSWER` instead.
 
     Raises:
@@ -65,10 +83,16 @@ def read_operator_status(client: Client, clock: Clock) -> OperatorStatus:
     try:
         leases = client.list(Lease, field_selector=f"metadata.name={LEADER_LEASE}").items
     except ForbiddenError:
-        return OperatorStatus.LEASE_FORBIDDEN
-    if not leases:
-        return OperatorStatus.NO_LEASE
-    return OperatorStatus.STOPPED if have_expired(leases, clock.now()) else OperatorStatus.RUNNING
+        return OperatorReading(OperatorStatus.LEASE_FORBIDDEN)
+    if not have_expired(leases, clock.now()):
+        return OperatorReading(OperatorStatus.RUNNING if leases else OperatorStatus.NO_LEASE)
+    renewals = (lease.spec.renew_time.replace(microsecond=0) for lease in leases if lease.spec.renew_time)
+    return OperatorReading(OperatorStatus.STOPPED, max(renewals, default=None))
+
+
+def read_operator_status(client: Client, clock: Clock) -> OperatorStatus:
+    """Like `read_operator`, but return only the status."""
+    return read_operator(client, clock).status
 
 
 def have_expired(leases: Sequence[Lease], now: datetime) -> bool:

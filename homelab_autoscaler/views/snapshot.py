@@ -10,7 +10,7 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError, SystemClock
-from homelab_autoscaler.views.operator import OperatorStatus, read_operator_status
+from homelab_autoscaler.views.operator import OperatorReading, OperatorStatus, read_operator
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Cache, Client, Clock
@@ -55,6 +55,11 @@ class PoolSnapshot:
     unread: frozenset[type[KubeObject]] = frozenset()
     operator: OperatorStatus = OperatorStatus.RUNNING
 
+    def with_operator(self, operator: OperatorReading) -> PoolSnapshot:
+        """Return the snapshot with the operator's status. The time since it has stopped counts as unknown."""
+        groups = tuple(operator.with_outage(group, self.at) for group in self.groups)
+        return replace(self, operator=operator.status, groups=groups)
+
     def without_lookups(self) -> PoolSnapshot:
         """Leave out the temporary objects of `init`. Those that a killed command has left behind reappear later."""
 
@@ -88,7 +93,7 @@ def read_pool_snapshot(client: Client, namespace: str | None, clock: Clock | Non
             unread.add(kind)
             return ()
 
-    return PoolSnapshot(
+    snapshot = PoolSnapshot(
         groups=tuple(client.list(Group, namespace).items),
         slots=tuple(client.list(Node, namespace).items),
         claims=tuple(client.list(NodeClaim, namespace).items),
@@ -98,8 +103,8 @@ def read_pool_snapshot(client: Client, namespace: str | None, clock: Clock | Non
         schedules=list_if_served(client, ScheduledMachine, namespace),
         at=clock.now(),
         unread=frozenset(unread),
-        operator=read_operator_status(client, clock),
-    ).without_lookups()
+    )
+    return snapshot.without_lookups().with_operator(read_operator(client, clock))
 
 
 def read_remaining_objects(client: Client, namespace: str | None) -> PoolSnapshot:

@@ -18,7 +18,6 @@ from homelab_autoscaler.runtime.recorder.correlator import LruTable
 from homelab_autoscaler.util.time_zones import zone_names, zone_or_utc
 from homelab_autoscaler.views.boot_summary import boot_history
 from homelab_autoscaler.views.months import monthly_energy
-from homelab_autoscaler.views.outage import read_ongoing_outage, with_outage
 from homelab_autoscaler.views.recorded import HistoryReader
 from homelab_autoscaler.web.day_timeline import timeline_days
 from homelab_autoscaler.web.layout import Page
@@ -108,11 +107,9 @@ class Histories:
         return Page("Savings by month", render("months", "page", self.months(user)).encode())
 
     def _reader(self, snapshot: PoolSnapshot, namespace: str) -> HistoryReader:
-        client, clock = self._source.client, self._source.clock
-        outage = read_ongoing_outage(client, clock) if snapshot.operator.is_down else None
         slots = {slot.name: slot for slot in snapshot.slots if slot.namespace == namespace}
-        groups = {group.name: with_outage(group, outage) for group in snapshot.groups if group.namespace == namespace}
-        return HistoryReader(client, namespace, slots, groups, snapshot.at.replace(microsecond=0))
+        groups = {group.name: group for group in snapshot.groups if group.namespace == namespace}
+        return HistoryReader(self._source.client, namespace, slots, groups, snapshot.at.replace(microsecond=0))
 
     @contextlib.contextmanager
     def _reading(self, seconds: float) -> Iterator[None]:

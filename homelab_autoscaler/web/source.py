@@ -2,13 +2,13 @@
 
 import contextlib
 import threading
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, Protocol
 
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.runtime.errors import DeadlineExceededError
-from homelab_autoscaler.views.operator import OperatorStatus, read_operator_status
+from homelab_autoscaler.views.operator import OperatorReading, OperatorStatus, read_operator
 from homelab_autoscaler.views.snapshot import PoolSnapshot, snapshot_from_cache
 
 if TYPE_CHECKING:
@@ -63,7 +63,7 @@ class DataStatus:
 
 @dataclass(slots=True)
 class _OperatorCheck:
-    status: OperatorStatus | None = None
+    reading: OperatorReading | None = None
     lock: threading.Lock = field(default_factory=threading.Lock)
     expires_at: float = float("-inf")
 
@@ -96,28 +96,29 @@ class DataSource:
 
     def data_status(self) -> DataStatus:
         """Return how complete and how current the data is. This can wait for the API server."""
-        return DataStatus(self.is_leader(), self.left_out, tuple(self.cache.stale()), self._operator_status())
+        return DataStatus(self.is_leader(), self.left_out, tuple(self.cache.stale()), self._read_operator().status)
 
     def snapshot(self) -> PoolSnapshot:
         """Return the cached objects of all namespaces. This can wait for the API server."""
-        operator = self._operator_status()
-        return replace(snapshot_from_cache(self.cache, self.clock.now()), operator=operator)
+        operator = self._read_operator()
+        return snapshot_from_cache(self.cache, self.clock.now()).with_operator(operator)
 
-    def _operator_status(self) -> OperatorStatus:
+    def _read_operator(self) -> OperatorReading:
         if self.is_leader():  # A leader that loses the API server exits when its Lease expires.
-            return OperatorStatus.RUNNING
+            return OperatorReading(OperatorStatus.RUNNING)
         check = self._operator
-        if check.status and check.lock.locked():  # Other threads use the last answer while one waits for the next.
-            return check.status
+        if check.reading and check.lock.locked():  # Other threads use the last answer while one waits for the next.
+            return check.reading
         with check.lock:
-            if check.status is None or self.clock.monotonic() >= check.expires_at:
+            if check.reading is None or self.clock.monotonic() >= check.expires_at:
                 try:
                     with time_limit(self.clock, _OPERATOR_CHECK_TIME_LIMIT):
-                        check.status = read_operator_status(self.client, self.clock)
+                        check.reading = read_operator(self.client, self.clock)
                 except ApiError, DeadlineExceededError:
-                    check.status = check.status if check.status and check.status.is_down else OperatorStatus.NO_ANSWER
+                    if check.reading is None or not check.reading.status.is_down:
+                        check.reading = OperatorReading(OperatorStatus.NO_ANSWER)
                 check.expires_at = self.clock.monotonic() + _OPERATOR_CHECK_INTERVAL
-            return check.status
+            return check.reading
 
     def notify_listeners(self) -> None:
         """Notify the listeners of a change that no informer reports, such as a new event or a failed watch."""

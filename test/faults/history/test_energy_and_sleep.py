@@ -1,14 +1,19 @@
 """The monthly energy and the notification about a machine that does not sleep, with a running operator."""
 
+from datetime import timedelta
+
 import pytest
 from virtual.cli import run_cli
 from virtual.cluster import NAMESPACE
 from virtual.history import history_now, stored_history
 from virtual.pending_pods import create_pending_pod
 from virtual.people import notifications, set_on, wait_for_status
+from virtual.views import web_detail
 
-from homelab_api.core import Pod
+from homelab_api.core import Lease, Pod
+from homelab_api.meta import format_micro_time
 from homelab_api.v2alpha1 import Group, Node
+from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.views.energy import EnergyPeriod, slot_energy
 
@@ -56,6 +61,32 @@ def test_corrected_watts_count_at_once(cluster, is_on, watt_hours):
         wait_for_status(cluster, "Off", 600)
         cluster.run(60)
         assert cluster.slot().status.last_claim.energy.joules == pytest.approx(watt_hours * HOUR, rel=0.06)
+
+
+def test_figures_and_timeline_leave_out_an_outage_while_it_lasts_and_afterwards(cluster):
+    def shown():
+        report = web_detail(cluster).machine
+        spans = [(span.start, span.end) for span in report.timeline if span.status == "On"]
+        return report.energy.today.kwh, spans
+
+    def set_lease(seconds):
+        spec = {"renewTime": format_micro_time(cluster.time.now()), "leaseDurationSeconds": seconds}
+        cluster.client.patch(Lease, LEADER_LEASE, NAMESPACE, MergePatch({"spec": spec}))
+
+    cluster.add_machine(slot=WATTS, boot_seconds=5)
+    cluster.run(2)
+    set_on(cluster)
+    cluster.advance_to("09:10")
+    kwh, ((on_since, _),) = shown()
+    stopped_at = cluster.time.now().replace(microsecond=0)
+    set_lease(15)
+    cluster.kill_operator()
+    cluster.run(120)
+    assert shown() == (kwh, [(on_since, stopped_at)])
+    set_lease(HOUR)
+    cluster.start(vacant_since=stopped_at)
+    cluster.run(36)
+    assert shown() == (pytest.approx(kwh + 0.001), [(on_since, stopped_at), (stopped_at + timedelta(minutes=2), None)])
 
 
 @pytest.mark.exhaustive
