@@ -85,7 +85,7 @@ def main() -> int:
     if arguments == ["--bootstrap"]:
         options = ["--quiet", "--disable-pip-version-check", "--no-compile", "--require-hashes", "--only-binary=:all:"]
         return subprocess.call([*pip, "--python", venv / "bin" / "python", "install", *options, "-r", INSTALLER_LOCK])
-    command = [venv / "bin" / "uv", *arguments]
+    command = [str(venv / "bin" / "uv"), *arguments]
     result = subprocess.run(command, env=uv_environment(pip), stderr=subprocess.PIPE, text=True, check=False)
     sys.stderr.write(explain_missing_wheel(result.stderr) or result.stderr)
     return result.returncode
