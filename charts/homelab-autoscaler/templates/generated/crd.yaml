@@ -153,13 +153,20 @@ spec:
                           rule: 'self.matches(''^[A-Z]{3}$'')'
                     pricePerKWh:
                       description: 'Price per kilowatt-hour. Requires `currency`. If omitted, no cost is shown.'
+                      maxItems: 0
                       maxLength: 16
+                      maxProperties: 0
+                      maximum: 999999
                       minLength: 1
-                      type: string
-                      x-kubernetes-validations:
-                        - message: 'not a rate: use a quoted decimal number, such as "0.012"'
-                          messageExpression: '''"'' + self + ''" is not a rate: use a quoted decimal number, such as "0.012"'''
-                          rule: 'self.matches(''^[0-9]+([.][0-9]+)?$'')'
+                      minimum: 0
+                      not:
+                        enum:
+                          - true
+                          - false
+                          - []
+                          - {}
+                      pattern: '^[0-9]+([.][0-9]+)?$|$ use a number with a decimal point and no currency, such as 0.32'
+                      x-kubernetes-preserve-unknown-fields: true
                     timeZone:
                       default: UTC
                       description: 'Time zone for daily totals, for example `Europe/Berlin`.'
@@ -171,14 +178,12 @@ spec:
                           messageExpression: '''"'' + self + ''" is not a time zone: use an IANA name such as Europe/Berlin, or UTC'''
                           rule: 'self.matches(''^[A-Z][-+A-Za-z0-9_/]*$'')'
                   type: object
-                  x-kubernetes-validations:
-                    - message: 'pricePerKWh and currency must be set together: set both, such as "0.32" and EUR, or neither'
-                      rule: 'has(self.pricePerKWh) == has(self.currency)'
                 ignoreDaemonSetsUtilization:
                   description: 'Exclude DaemonSet pods from the utilization.'
                   type: boolean
                 maintenance:
                   description: 'Boot machines that have been off for a long time, one at a time.'
+                  nullable: true
                   properties:
                     afterOff:
                       default: '336h0m0s'
@@ -205,8 +210,7 @@ spec:
                           messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
                           rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 86400'
                     timezone:
-                      default: UTC
-                      description: 'Time zone of the windows, for example `Europe/Berlin`.'
+                      description: 'Time zone of the windows, for example `Europe/Berlin`. The default is UTC.'
                       maxLength: 64
                       type: string
                     windows:
@@ -219,16 +223,16 @@ spec:
                               maxLength: 316
                               type: string
                             maxItems: 7
-                            type: array
-                            x-kubernetes-list-type: atomic
+                            maxLength: 316
+                            x-kubernetes-preserve-unknown-fields: true
                           from:
                             description: 'Start time (inclusive), for example `"22:30"`.'
                             maxLength: 16
-                            type: string
+                            x-kubernetes-int-or-string: true
                           to:
                             description: 'End time (exclusive). Use `"24:00"` for midnight. A time before `from` is on the next day.'
                             maxLength: 16
-                            type: string
+                            x-kubernetes-int-or-string: true
                         required:
                           - from
                           - to
@@ -399,12 +403,19 @@ spec:
                   x-kubernetes-list-type: map
                 scaleDownGpuUtilizationThreshold:
                   description: 'Like `scaleDownUtilizationThreshold`, for machines with GPUs.'
+                  maxItems: 0
                   maxLength: 32
-                  type: string
-                  x-kubernetes-validations:
-                    - message: 'not a decimal number: use a quoted number such as "0.5" or "0.012"'
-                      messageExpression: '''"'' + self + ''" is not a decimal number: use a quoted number such as "0.5" or "0.012"'''
-                      rule: 'self.matches(''^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$'')'
+                  maxProperties: 0
+                  maximum: 1000000000000000
+                  minimum: 0
+                  not:
+                    enum:
+                      - true
+                      - false
+                      - []
+                      - {}
+                  pattern: '^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$|$ use a number such as 0.5 or 0.012'
+                  x-kubernetes-preserve-unknown-fields: true
                 scaleDownUnneededTime:
                   description: 'How long a machine must be unneeded before it is powered off.'
                   maxLength: 32
@@ -422,13 +433,20 @@ spec:
                       messageExpression: '''"'' + string(self) + ''" is not a duration of at most 3650d: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
                       rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 315360000'
                 scaleDownUtilizationThreshold:
-                  description: 'A machine with a utilization below this fraction, such as "0.5", may be powered off.'
+                  description: 'A machine with a utilization below this fraction, such as 0.5, may be powered off.'
+                  maxItems: 0
                   maxLength: 32
-                  type: string
-                  x-kubernetes-validations:
-                    - message: 'not a decimal number: use a quoted number such as "0.5" or "0.012"'
-                      messageExpression: '''"'' + self + ''" is not a decimal number: use a quoted number such as "0.5" or "0.012"'''
-                      rule: 'self.matches(''^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$'')'
+                  maxProperties: 0
+                  maximum: 1000000000000000
+                  minimum: 0
+                  not:
+                    enum:
+                      - true
+                      - false
+                      - []
+                      - {}
+                  pattern: '^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$|$ use a number such as 0.5 or 0.012'
+                  x-kubernetes-preserve-unknown-fields: true
                 template:
                   description: 'Describes the nodes to Cluster Autoscaler. To scale up from zero, set this or `nodeCapacity` on slots.'
                   properties:
@@ -436,11 +454,9 @@ spec:
                       additionalProperties:
                         maxLength: 32
                         minLength: 1
-                        type: string
-                        x-kubernetes-validations:
-                          - message: 'not a quantity: use a number with an optional unit and no space, such as "16", "500m" or "32Gi"'
-                            messageExpression: '''"'' + self + ''" is not a quantity: use a number with an optional unit and no space, such as "16", "500m" or "32Gi"'''
-                            rule: 'self.matches(''^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$'')'
+                        minimum: 0
+                        pattern: '^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$|$ use a number with an optional unit and no space, such as "16", "500m" or "32Gi"'
+                        x-kubernetes-int-or-string: true
                       description: 'Resources available to pods, if less than `capacity`. If too high, machines boot for pods that do not fit.'
                       maxProperties: 32
                       type: object
@@ -452,12 +468,10 @@ spec:
                       additionalProperties:
                         maxLength: 32
                         minLength: 1
-                        type: string
-                        x-kubernetes-validations:
-                          - message: 'not a quantity: use a number with an optional unit and no space, such as "16", "500m" or "32Gi"'
-                            messageExpression: '''"'' + self + ''" is not a quantity: use a number with an optional unit and no space, such as "16", "500m" or "32Gi"'''
-                            rule: 'self.matches(''^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$'')'
-                      description: 'Resources of the machine, for example `cpu: "16"`.'
+                        minimum: 0
+                        pattern: '^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$|$ use a number with an optional unit and no space, such as "16", "500m" or "32Gi"'
+                        x-kubernetes-int-or-string: true
+                      description: 'Resources of the machine, for example `cpu: 16`.'
                       maxProperties: 32
                       type: object
                       x-kubernetes-validations:
@@ -525,6 +539,7 @@ spec:
                   type: object
                 ups:
                   description: 'Power off the machines during a power cut, and bring them back when power returns.'
+                  nullable: true
                   properties:
                     drainTimeout:
                       default: '30s'
@@ -610,6 +625,7 @@ spec:
                   type: boolean
                 wakeOnDemand:
                   description: 'Power on machines for pending pods, and power off idle machines, without Cluster Autoscaler.'
+                  nullable: true
                   properties:
                     idleTimeout:
                       default: '10m0s'
@@ -1377,6 +1393,354 @@ metadata:
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
+  name: nodehistories.infra.homecluster.dev
+  labels:
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+spec:
+  group: infra.homecluster.dev
+  names:
+    categories:
+      - homelab-autoscaler
+    kind: NodeHistory
+    listKind: NodeHistoryList
+    plural: nodehistories
+    shortNames:
+      - nh
+    singular: nodehistory
+  scope: Namespaced
+  versions:
+    - additionalPrinterColumns:
+        - description: 'The machine''s latest pool.'
+          jsonPath: '.spec.pool'
+          name: Pool
+          type: string
+        - description: 'Time since the last change.'
+          jsonPath: '.spec.checkpoint.at'
+          name: Updated
+          type: date
+        - description: 'Time since the object was created.'
+          jsonPath: '.metadata.creationTimestamp'
+          name: Age
+          type: date
+      name: v2alpha1
+      schema:
+        openAPIV3Schema:
+          description: 'The boots and the monthly energy of a machine. The operator writes it. It has its slot''s name and outlasts it.'
+          properties:
+            apiVersion:
+              description: '`infra.homecluster.dev/v2alpha1`.'
+              type: string
+            kind:
+              description: '`NodeHistory`.'
+              type: string
+            metadata:
+              type: object
+            spec:
+              description: 'The history. It is not a status, because backups leave that out.'
+              properties:
+                boots:
+                  description: 'The boots of the last 35 days, oldest first.'
+                  items:
+                    properties:
+                      ending:
+                        description: 'How the boot has ended, for example `NotRequested`. A shutdown sets it before `until`.'
+                        maxLength: 1024
+                        type: string
+                      from:
+                        description: 'When the startup was sent, or else when the operator first saw the machine running.'
+                        format: date-time
+                        maxLength: 64
+                        type: string
+                      stretches:
+                        description: 'What kept the machine on, oldest first. Nothing is known about the time before the first stretch.'
+                        items:
+                          properties:
+                            causes:
+                              description: 'Who or what kept the machine on, for example `a user (alice)`. Empty while the machine was idle.'
+                              items:
+                                maxLength: 200
+                                type: string
+                              maxItems: 5
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            from:
+                              description: 'Start of the stretch.'
+                              format: date-time
+                              maxLength: 64
+                              type: string
+                            intent:
+                              description: '`User` or `Configuration`, if the machine was meant to stay on.'
+                              maxLength: 1024
+                              type: string
+                          required:
+                            - from
+                          type: object
+                        maxItems: 500
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      until:
+                        description: 'When the machine went off. Absent while it is on.'
+                        format: date-time
+                        maxLength: 64
+                        type: string
+                      wokenBy:
+                        description: 'Who or what woke the machine, for example `a schedule`. Empty if that is unknown.'
+                        maxLength: 200
+                        type: string
+                    required:
+                      - from
+                    type: object
+                  maxItems: 1000
+                  type: array
+                  x-kubernetes-list-type: atomic
+                checkpoint:
+                  description: 'The part of the slot''s `status.energy` that the months already include.'
+                  properties:
+                    at:
+                      description: 'When the months were last updated.'
+                      format: date-time
+                      maxLength: 64
+                      type: string
+                    currency:
+                      description: 'Currency of the price.'
+                      maxLength: 16
+                      minLength: 1
+                      type: string
+                      x-kubernetes-validations:
+                        - message: 'not a currency: use a three-letter code, such as EUR'
+                          messageExpression: '''"'' + self + ''" is not a currency: use a three-letter code, such as EUR'''
+                          rule: 'self.matches(''^[A-Z]{3}$'')'
+                    days:
+                      description: 'The slot''s last days as of that time.'
+                      items:
+                        properties:
+                          date:
+                            description: 'The date, for example `2026-03-29`.'
+                            maxLength: 10
+                            minLength: 10
+                            type: string
+                          joules:
+                            description: 'Energy used, both while on and while off.'
+                            format: int64
+                            minimum: 0
+                            type: integer
+                          measuredJoules:
+                            description: 'The part of `joules` that was measured by a meter.'
+                            format: int64
+                            minimum: 0
+                            type: integer
+                          onSeconds:
+                            description: 'How long the machine was on.'
+                            format: int64
+                            minimum: 0
+                            type: integer
+                          savedJoules:
+                            description: 'Energy saved by being off instead of idle.'
+                            format: int64
+                            minimum: 0
+                            type: integer
+                          unknownSeconds:
+                            description: 'How long the power state was unknown.'
+                            format: int64
+                            minimum: 0
+                            type: integer
+                          unknownWattsSeconds:
+                            description: 'The part of `onSeconds` with neither a meter nor `watts.idle`. It is not included in `joules`.'
+                            format: int64
+                            minimum: 0
+                            type: integer
+                        required:
+                          - date
+                          - onSeconds
+                          - joules
+                        type: object
+                      maxItems: 64
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    openInterval:
+                      description: 'The slot''s open interval. Absent once the slot is deleted.'
+                      properties:
+                        from:
+                          description: 'Start of the interval.'
+                          format: date-time
+                          maxLength: 64
+                          type: string
+                        meterJoules:
+                          description: 'Meter total read by the startup Job.'
+                          format: int64
+                          minimum: 0
+                          type: integer
+                        pricePerKWh:
+                          description: 'The pool''s price at the start of the interval, for the cost counter.'
+                          maxLength: 16
+                          minLength: 1
+                          type: string
+                          x-kubernetes-validations:
+                            - message: 'not a rate: use a quoted decimal number, such as "0.012"'
+                              messageExpression: '''"'' + self + ''" is not a rate: use a quoted decimal number, such as "0.012"'''
+                              rule: 'self.matches(''^[0-9]+([.][0-9]+)?$'')'
+                        savedWatts:
+                          description: 'Power saved compared with `watts.idle`.'
+                          minimum: 0
+                          type: number
+                        source:
+                          description: 'How the interval will be accounted. Absent during startup until the Job has reported.'
+                          enum:
+                            - measured
+                            - estimated
+                            - mixed
+                          type: string
+                        state:
+                          description: 'State of the machine in the interval.'
+                          enum:
+                            - 'on'
+                            - 'off'
+                            - unknown
+                          type: string
+                        watts:
+                          description: 'Estimated power in this state, from the slot''s `watts`. Absent if that is not set.'
+                          minimum: 0
+                          type: number
+                      required:
+                        - from
+                        - state
+                      type: object
+                    pricePerKWh:
+                      description: 'The pool''s price from that time on.'
+                      maxLength: 16
+                      minLength: 1
+                      type: string
+                      x-kubernetes-validations:
+                        - message: 'not a rate: use a quoted decimal number, such as "0.012"'
+                          messageExpression: '''"'' + self + ''" is not a rate: use a quoted decimal number, such as "0.012"'''
+                          rule: 'self.matches(''^[0-9]+([.][0-9]+)?$'')'
+                    since:
+                      description: 'Start of the slot''s energy record. A new slot has another.'
+                      format: date-time
+                      maxLength: 64
+                      type: string
+                    timeZone:
+                      default: UTC
+                      description: 'The pool''s time zone.'
+                      maxLength: 128
+                      type: string
+                  required:
+                    - at
+                    - since
+                  type: object
+                gaps:
+                  description: 'The periods of the last 35 days in which the power state is unknown, oldest first.'
+                  items:
+                    properties:
+                      cause:
+                        description: '`OperatorDown`, `Reclaimed`, `NoAnswer` or `NotManaged`.'
+                        maxLength: 1024
+                        type: string
+                      from:
+                        description: 'Start of the gap.'
+                        format: date-time
+                        maxLength: 64
+                        type: string
+                      until:
+                        description: 'End of the gap. Absent while it lasts.'
+                        format: date-time
+                        maxLength: 64
+                        type: string
+                    required:
+                      - from
+                      - cause
+                    type: object
+                  maxItems: 200
+                  type: array
+                  x-kubernetes-list-type: atomic
+                months:
+                  description: 'The current month and the 24 before it, oldest first. They end at `checkpoint.at`.'
+                  items:
+                    properties:
+                      costMicros:
+                        description: 'Cost of `joules` at the price of that time, in millionths of the currency unit.'
+                        format: int64
+                        type: integer
+                      currency:
+                        description: 'Currency of the two amounts. Absent until the pool has a price.'
+                        maxLength: 16
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                          - message: 'not a currency: use a three-letter code, such as EUR'
+                            messageExpression: '''"'' + self + ''" is not a currency: use a three-letter code, such as EUR'''
+                            rule: 'self.matches(''^[A-Z]{3}$'')'
+                      joules:
+                        description: 'Energy used, both while on and while off.'
+                        format: int64
+                        type: integer
+                      measuredJoules:
+                        description: 'The part of `joules` that was measured by a meter.'
+                        format: int64
+                        type: integer
+                      month:
+                        description: 'The month, for example `2026-03`.'
+                        maxLength: 7
+                        minLength: 7
+                        type: string
+                      onSeconds:
+                        description: 'How long the machine was on.'
+                        format: int64
+                        type: integer
+                      savedCostMicros:
+                        description: 'The same for `savedJoules`.'
+                        format: int64
+                        type: integer
+                      savedJoules:
+                        description: 'Energy saved by being off instead of idle.'
+                        format: int64
+                        type: integer
+                      unknownSeconds:
+                        description: 'How long the power state was unknown.'
+                        format: int64
+                        type: integer
+                      unknownWattsSeconds:
+                        description: 'The part of `onSeconds` with neither a meter nor `watts.idle`. It is not included in `joules`.'
+                        format: int64
+                        type: integer
+                    required:
+                      - month
+                    type: object
+                  maxItems: 256
+                  type: array
+                  x-kubernetes-list-type: atomic
+                pool:
+                  description: 'The machine''s latest pool.'
+                  maxLength: 253
+                  type: string
+                reportedCause:
+                  description: 'The cause that the last `NotSleeping` event has named. Empty again once the machine sleeps.'
+                  maxLength: 200
+                  type: string
+                since:
+                  description: 'The list of boots is complete from this time on.'
+                  format: date-time
+                  maxLength: 64
+                  type: string
+              type: object
+          required:
+            - spec
+          type: object
+      served: true
+      storage: true
+{{- end }}
+{{- if .Values.crds.enabled }}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    homelab-autoscaler.dev/schema: '23'
+    {{- if .Values.crds.keep }}
+    helm.sh/resource-policy: keep
+    {{- end }}
   name: nodereclaims.infra.homecluster.dev
   labels:
     {{- with include "homelab-autoscaler.labels" . | fromYaml }}
@@ -1523,6 +1887,22 @@ spec:
                   x-kubernetes-list-map-keys:
                     - type
                   x-kubernetes-list-type: map
+                deletedReplacements:
+                  description: 'Deleted pods that came despite the cordon. A workload that is listed twice keeps its next pods.'
+                  items:
+                    properties:
+                      podUid:
+                        description: 'UID of the pod.'
+                        maxLength: 64
+                        type: string
+                      workload:
+                        description: 'UID of the pod''s controller, or else the pod''s namespace and name.'
+                        maxLength: 100
+                        type: string
+                    type: object
+                  maxItems: 220
+                  type: array
+                  x-kubernetes-list-type: atomic
                 nodeName:
                   description: 'Name of the machine''s Kubernetes node.'
                   maxLength: 253
@@ -1667,6 +2047,7 @@ spec:
               properties:
                 activityCheck:
                   description: 'Asks the machine before each power-off whether a person or a program is using it. If so, it stays on.'
+                  nullable: true
                   properties:
                     http:
                       description: 'Send an HTTP request.'
@@ -2481,10 +2862,9 @@ spec:
                             cutRunning:
                               type: boolean
                             idleBelowWatts:
-                              format: int64
                               maximum: 1000
                               minimum: 1
-                              type: integer
+                              type: number
                             insecureSkipVerify:
                               type: boolean
                               x-kubernetes-validations:
@@ -2753,10 +3133,9 @@ spec:
                             cutRunning:
                               type: boolean
                             idleBelowWatts:
-                              format: int64
                               maximum: 1000
                               minimum: 1
-                              type: integer
+                              type: number
                             offPayload:
                               default: 'OFF'
                               maxLength: 512
@@ -2868,10 +3247,9 @@ spec:
                               minLength: 1
                               type: string
                             idleBelowWatts:
-                              format: int64
                               maximum: 1000
                               minimum: 1
-                              type: integer
+                              type: number
                             insecureSkipVerify:
                               type: boolean
                               x-kubernetes-validations:
@@ -3136,10 +3514,9 @@ spec:
                                   cutRunning:
                                     type: boolean
                                   idleBelowWatts:
-                                    format: int64
                                     maximum: 1000
                                     minimum: 1
-                                    type: integer
+                                    type: number
                                   insecureSkipVerify:
                                     type: boolean
                                     x-kubernetes-validations:
@@ -3408,10 +3785,9 @@ spec:
                                   cutRunning:
                                     type: boolean
                                   idleBelowWatts:
-                                    format: int64
                                     maximum: 1000
                                     minimum: 1
-                                    type: integer
+                                    type: number
                                   offPayload:
                                     default: 'OFF'
                                     maxLength: 512
@@ -3508,10 +3884,9 @@ spec:
                                     minLength: 1
                                     type: string
                                   idleBelowWatts:
-                                    format: int64
                                     maximum: 1000
                                     minimum: 1
-                                    type: integer
+                                    type: number
                                   insecureSkipVerify:
                                     type: boolean
                                     x-kubernetes-validations:
@@ -3721,10 +4096,9 @@ spec:
                                     minimum: 0
                                     type: integer
                                   idleBelowWatts:
-                                    format: int64
                                     maximum: 1000
                                     minimum: 1
-                                    type: integer
+                                    type: number
                                   offValue:
                                     format: int64
                                     maximum: 2147483647
@@ -3975,10 +4349,9 @@ spec:
                               minimum: 0
                               type: integer
                             idleBelowWatts:
-                              format: int64
                               maximum: 1000
                               minimum: 1
-                              type: integer
+                              type: number
                             offValue:
                               format: int64
                               maximum: 2147483647
@@ -4487,10 +4860,9 @@ spec:
                               type: boolean
                             idleBelowWatts:
                               description: 'Remove power only after a working meter stays below this value. Required unless `cutRunning` is set.'
-                              format: int64
                               maximum: 1000
                               minimum: 1
-                              type: integer
+                              type: number
                             insecureSkipVerify:
                               description: 'Accept any certificate. An attacker on the network can then read the password.'
                               type: boolean
@@ -4802,10 +5174,9 @@ spec:
                               type: boolean
                             idleBelowWatts:
                               description: 'Remove power only after a working meter stays below this value. Required unless `cutRunning` is set.'
-                              format: int64
                               maximum: 1000
                               minimum: 1
-                              type: integer
+                              type: number
                             offPayload:
                               default: 'OFF'
                               description: 'Payload that powers off.'
@@ -4937,10 +5308,9 @@ spec:
                               type: string
                             idleBelowWatts:
                               description: 'Remove power only after a working meter stays below this value. Required unless `cutRunning` is set.'
-                              format: int64
                               maximum: 1000
                               minimum: 1
-                              type: integer
+                              type: number
                             insecureSkipVerify:
                               description: 'Accept any certificate. An attacker on the network can then read the password.'
                               type: boolean
@@ -5167,10 +5537,9 @@ spec:
                               type: integer
                             idleBelowWatts:
                               description: 'Remove power only after a working meter stays below this value. Required unless `cutRunning` is set.'
-                              format: int64
                               maximum: 1000
                               minimum: 1
-                              type: integer
+                              type: number
                             offValue:
                               description: 'For `custom`: the integer that powers off.'
                               format: int64
@@ -5425,8 +5794,7 @@ spec:
                                   rule: 'self.matches(''^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$'')'
                             mac:
                               description: 'MAC address of the machine''s network card.'
-                              maxLength: 17
-                              minLength: 17
+                              maxLength: 32
                               type: string
                               x-kubernetes-validations:
                                 - message: 'this is not a MAC address: use the form 52:54:00:12:34:56'
@@ -5488,21 +5856,35 @@ spec:
                     hourlyRate:
                       default: '0'
                       description: 'Hourly cost of the machine. The cheapest free machine is powered on first.'
+                      maxItems: 0
                       maxLength: 32
-                      type: string
-                      x-kubernetes-validations:
-                        - message: 'not a decimal number: use a quoted number such as "0.5" or "0.012"'
-                          messageExpression: '''"'' + self + ''" is not a decimal number: use a quoted number such as "0.5" or "0.012"'''
-                          rule: 'self.matches(''^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$'')'
+                      maxProperties: 0
+                      maximum: 1000000000000000
+                      minimum: 0
+                      not:
+                        enum:
+                          - true
+                          - false
+                          - []
+                          - {}
+                      pattern: '^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$|$ use a number such as 0.5 or 0.012'
+                      x-kubernetes-preserve-unknown-fields: true
                     podRate:
                       default: '0'
                       description: 'Hourly cost of a pod on the machine.'
+                      maxItems: 0
                       maxLength: 32
-                      type: string
-                      x-kubernetes-validations:
-                        - message: 'not a decimal number: use a quoted number such as "0.5" or "0.012"'
-                          messageExpression: '''"'' + self + ''" is not a decimal number: use a quoted number such as "0.5" or "0.012"'''
-                          rule: 'self.matches(''^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$'')'
+                      maxProperties: 0
+                      maximum: 1000000000000000
+                      minimum: 0
+                      not:
+                        enum:
+                          - true
+                          - false
+                          - []
+                          - {}
+                      pattern: '^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$|$ use a number such as 0.5 or 0.012'
+                      x-kubernetes-preserve-unknown-fields: true
                   type: object
                 probe:
                   description: 'For a machine that is not a Kubernetes node: how the operator sees that it is on. Its shutdown is optional.'
@@ -6544,6 +6926,7 @@ spec:
                   x-kubernetes-list-type: map
                 wakeOnConnection:
                   description: 'Wakes a machine with a probe when a client connects to it. Needs the Helm value `wakeOnConnection.enabled`.'
+                  nullable: true
                   properties:
                     ignoreClients:
                       description: 'IPv4 addresses and CIDR ranges whose connections never wake the machine.'
@@ -6577,26 +6960,23 @@ spec:
                   properties:
                     idle:
                       description: 'Watts when idle.'
-                      format: int64
                       maximum: 100000
                       minimum: 0
-                      type: integer
+                      type: number
                     max:
                       description: 'Watts under full load.'
-                      format: int64
                       maximum: 100000
                       minimum: 0
-                      type: integer
+                      type: number
                     standby:
                       description: 'Watts when powered off.'
-                      format: int64
                       maximum: 100000
                       minimum: 0
-                      type: integer
+                      type: number
                   type: object
                   x-kubernetes-validations:
                     - message: 'watts.idle is greater than watts.max: lower idle or raise max'
-                      rule: '!has(self.idle) || !has(self.max) || self.max == 0 || self.idle <= self.max'
+                      rule: '!has(self.idle) || !has(self.max) || self.max == 0.0 || self.idle <= self.max'
               type: object
               x-kubernetes-validations:
                 - fieldPath: '.kubernetesNodeName'
@@ -6831,9 +7211,8 @@ spec:
                           type: string
                         watts:
                           description: 'Estimated power, from the slot''s `watts`.'
-                          format: int64
                           minimum: 0
-                          type: integer
+                          type: number
                       required:
                         - from
                         - until
@@ -6862,9 +7241,8 @@ spec:
                               rule: 'self.matches(''^[0-9]+([.][0-9]+)?$'')'
                         savedWatts:
                           description: 'Power saved compared with `watts.idle`.'
-                          format: int64
                           minimum: 0
-                          type: integer
+                          type: number
                         source:
                           description: 'How the interval will be accounted. Absent during startup until the Job has reported.'
                           enum:
@@ -6881,9 +7259,8 @@ spec:
                           type: string
                         watts:
                           description: 'Estimated power in this state, from the slot''s `watts`. Absent if that is not set.'
-                          format: int64
                           minimum: 0
-                          type: integer
+                          type: number
                       required:
                         - from
                         - state
@@ -7040,6 +7417,25 @@ spec:
                   description: 'Generation of the spec that this status describes.'
                   format: int64
                   type: integer
+                obstacles:
+                  description: 'What forbids power commands, such as a protected node. It is listed even if no command is due.'
+                  items:
+                    properties:
+                      blocksPowerOn:
+                        description: 'Whether the operator would not power the machine on either.'
+                        type: boolean
+                      message:
+                        description: 'The explanation, usually with a fix.'
+                        maxLength: 1024
+                        type: string
+                      reason:
+                        description: 'The reason in CamelCase.'
+                        maxLength: 1024
+                        type: string
+                    type: object
+                  maxItems: 32
+                  type: array
+                  x-kubernetes-list-type: atomic
                 phase:
                   description: 'Lifecycle phase of the slot. Users see `displayStatus` instead.'
                   enum:
@@ -7294,16 +7690,20 @@ spec:
                 hysteresis:
                   default: '0'
                   description: 'Once active, stay active until the value is this far on the other side of the threshold.'
+                  maxItems: 0
                   maxLength: 32
+                  maxProperties: 0
+                  maximum: 1000000000000000
                   minLength: 1
-                  type: string
-                  x-kubernetes-validations:
-                    - message: 'not a number: use a quoted decimal number, such as "0.15" or "-20"'
-                      messageExpression: '''"'' + self + ''" is not a number: use a quoted decimal number, such as "0.15" or "-20"'''
-                      rule: 'self.matches(''^-?[0-9]+([.][0-9]+)?$'')'
-                    - message: 'must not be negative: remove the minus sign'
-                      messageExpression: '''"'' + self + ''" must not be negative: remove the minus sign'''
-                      rule: '!self.startsWith(''-'')'
+                  minimum: 0
+                  not:
+                    enum:
+                      - true
+                      - false
+                      - []
+                      - {}
+                  pattern: '^[0-9]+([.][0-9]+)?$|$ use a number without a sign, such as 0.02'
+                  x-kubernetes-preserve-unknown-fields: true
                 interval:
                   default: '1m0s'
                   description: 'Time between two queries.'
@@ -7362,14 +7762,21 @@ spec:
                       messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits and dashes, with a letter or digit at each end'''
                       rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?$'')'
                 threshold:
-                  description: 'The value to compare with, for example `"0.15"`.'
+                  description: 'The value to compare with, for example `0.15`.'
+                  maxItems: 0
                   maxLength: 32
+                  maxProperties: 0
+                  maximum: 1000000000000000
                   minLength: 1
-                  type: string
-                  x-kubernetes-validations:
-                    - message: 'not a number: use a quoted decimal number, such as "0.15" or "-20"'
-                      messageExpression: '''"'' + self + ''" is not a number: use a quoted decimal number, such as "0.15" or "-20"'''
-                      rule: 'self.matches(''^-?[0-9]+([.][0-9]+)?$'')'
+                  minimum: -1000000000000000
+                  not:
+                    enum:
+                      - true
+                      - false
+                      - []
+                      - {}
+                  pattern: '^-?[0-9]+([.][0-9]+)?$|$ use a number such as 0.15 or -20'
+                  x-kubernetes-preserve-unknown-fields: true
                 timestampQuery:
                   description: 'PromQL query that returns when the data was measured, in Unix seconds. Defaults to `timestamp(<query>)`.'
                   maxLength: 4096
@@ -7607,7 +8014,7 @@ spec:
                   default: '5m'
                   description: 'Grace period after the window closes. The node is cordoned, and its pods can finish before the drain starts.'
                   maxLength: 1024
-                  type: string
+                  x-kubernetes-int-or-string: true
                 infrastructureSpec:
                   description: 'The Cluster API infrastructure object to create for the machine.'
                   properties:
@@ -7755,7 +8162,7 @@ spec:
                   default: '5m'
                   description: 'Timeout of the drain that follows the grace period. A pod that cannot be evicted can keep the machine longer.'
                   maxLength: 1024
-                  type: string
+                  x-kubernetes-int-or-string: true
                 nodeTaints:
                   description: 'Cluster API only. Taints to apply to the machine''s node.'
                   items:
@@ -7806,10 +8213,10 @@ spec:
                       description: 'Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated by commas.'
                       items:
                         maxLength: 1024
-                        type: string
+                        x-kubernetes-int-or-string: true
                       maxItems: 256
-                      type: array
-                      x-kubernetes-list-type: atomic
+                      maxLength: 1024
+                      x-kubernetes-preserve-unknown-fields: true
                     enabled:
                       default: true
                       description: 'Whether the schedule is enabled. Do not set this field in Git, because a reclaim sets it to false.'
@@ -7840,10 +8247,10 @@ spec:
                       description: 'Whole hours such as `9`, or inclusive ranges such as `9-17`. An entry can list several, separated by commas.'
                       items:
                         maxLength: 1024
-                        type: string
+                        x-kubernetes-int-or-string: true
                       maxItems: 256
-                      type: array
-                      x-kubernetes-list-type: atomic
+                      maxLength: 1024
+                      x-kubernetes-preserve-unknown-fields: true
                     kind:
                       description: 'Kind of the schedule provider, for example `TimeBasedSpotSchedule`.'
                       maxLength: 63
@@ -7863,8 +8270,7 @@ spec:
                           messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
                           rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                     timezone:
-                      default: UTC
-                      description: 'Time zone of the schedule, for example `Europe/Berlin`.'
+                      description: 'Time zone of the schedule, for example `Europe/Berlin`. The default is UTC.'
                       maxLength: 64
                       type: string
                     windows:
@@ -7877,16 +8283,16 @@ spec:
                               maxLength: 316
                               type: string
                             maxItems: 7
-                            type: array
-                            x-kubernetes-list-type: atomic
+                            maxLength: 316
+                            x-kubernetes-preserve-unknown-fields: true
                           from:
                             description: 'Start time (inclusive), for example `"22:30"`.'
                             maxLength: 16
-                            type: string
+                            x-kubernetes-int-or-string: true
                           to:
                             description: 'End time (exclusive). Use `"24:00"` for midnight. A time before `from` is on the next day.'
                             maxLength: 16
-                            type: string
+                            x-kubernetes-int-or-string: true
                         required:
                           - from
                           - to
@@ -7899,9 +8305,9 @@ spec:
                     - message: 'a reference to a schedule provider is incomplete: set all of apiVersion, kind and name'
                       reason: FieldValueRequired
                       rule: 'has(self.apiVersion) == has(self.kind) && has(self.kind) == has(self.name)'
-                    - message: 'daysOfWeek, hoursOfDay, windows and exceptions cannot be combined with a schedule provider: remove them, or remove apiVersion, kind and name'
+                    - message: 'windows and exceptions cannot be combined with a schedule provider: remove them, or remove apiVersion, kind and name'
                       reason: FieldValueForbidden
-                      rule: '!has(self.kind) || (!has(self.daysOfWeek) || size(self.daysOfWeek) == 0) && (!has(self.hoursOfDay) || size(self.hoursOfDay) == 0) && (!has(self.windows) || size(self.windows) == 0) && (!has(self.exceptions) || size(self.exceptions) == 0)'
+                      rule: '!has(self.kind) || (!has(self.windows) || size(self.windows) == 0) && (!has(self.exceptions) || size(self.exceptions) == 0)'
                 slotRef:
                   description: 'The slot that follows this schedule. Immutable. Omit it to create the machine with Cluster API instead.'
                   properties:
@@ -8420,7 +8826,7 @@ spec:
                   default: '5m'
                   description: 'Grace period after the window closes. The node is cordoned, and its pods can finish before the drain starts.'
                   maxLength: 1024
-                  type: string
+                  x-kubernetes-int-or-string: true
                 infrastructureSpec:
                   description: 'The Cluster API infrastructure object to create for the machine.'
                   properties:
@@ -8568,7 +8974,7 @@ spec:
                   default: '5m'
                   description: 'Timeout of the drain that follows the grace period. A pod that cannot be evicted can keep the machine longer.'
                   maxLength: 1024
-                  type: string
+                  x-kubernetes-int-or-string: true
                 nodeTaints:
                   description: 'Cluster API only. Taints to apply to the machine''s node.'
                   items:
@@ -8619,10 +9025,10 @@ spec:
                       description: 'Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated by commas.'
                       items:
                         maxLength: 1024
-                        type: string
+                        x-kubernetes-int-or-string: true
                       maxItems: 256
-                      type: array
-                      x-kubernetes-list-type: atomic
+                      maxLength: 1024
+                      x-kubernetes-preserve-unknown-fields: true
                     enabled:
                       default: true
                       description: 'Whether the schedule is enabled. Do not set this field in Git, because a reclaim sets it to false.'
@@ -8653,10 +9059,10 @@ spec:
                       description: 'Whole hours such as `9`, or inclusive ranges such as `9-17`. An entry can list several, separated by commas.'
                       items:
                         maxLength: 1024
-                        type: string
+                        x-kubernetes-int-or-string: true
                       maxItems: 256
-                      type: array
-                      x-kubernetes-list-type: atomic
+                      maxLength: 1024
+                      x-kubernetes-preserve-unknown-fields: true
                     kind:
                       description: 'Kind of the schedule provider, for example `TimeBasedSpotSchedule`.'
                       maxLength: 63
@@ -8676,8 +9082,7 @@ spec:
                           messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
                           rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                     timezone:
-                      default: UTC
-                      description: 'Time zone of the schedule, for example `Europe/Berlin`.'
+                      description: 'Time zone of the schedule, for example `Europe/Berlin`. The default is UTC.'
                       maxLength: 64
                       type: string
                     windows:
@@ -8690,16 +9095,16 @@ spec:
                               maxLength: 316
                               type: string
                             maxItems: 7
-                            type: array
-                            x-kubernetes-list-type: atomic
+                            maxLength: 316
+                            x-kubernetes-preserve-unknown-fields: true
                           from:
                             description: 'Start time (inclusive), for example `"22:30"`.'
                             maxLength: 16
-                            type: string
+                            x-kubernetes-int-or-string: true
                           to:
                             description: 'End time (exclusive). Use `"24:00"` for midnight. A time before `from` is on the next day.'
                             maxLength: 16
-                            type: string
+                            x-kubernetes-int-or-string: true
                         required:
                           - from
                           - to
@@ -8712,9 +9117,9 @@ spec:
                     - message: 'a reference to a schedule provider is incomplete: set all of apiVersion, kind and name'
                       reason: FieldValueRequired
                       rule: 'has(self.apiVersion) == has(self.kind) && has(self.kind) == has(self.name)'
-                    - message: 'daysOfWeek, hoursOfDay, windows and exceptions cannot be combined with a schedule provider: remove them, or remove apiVersion, kind and name'
+                    - message: 'windows and exceptions cannot be combined with a schedule provider: remove them, or remove apiVersion, kind and name'
                       reason: FieldValueForbidden
-                      rule: '!has(self.kind) || (!has(self.daysOfWeek) || size(self.daysOfWeek) == 0) && (!has(self.hoursOfDay) || size(self.hoursOfDay) == 0) && (!has(self.windows) || size(self.windows) == 0) && (!has(self.exceptions) || size(self.exceptions) == 0)'
+                      rule: '!has(self.kind) || (!has(self.windows) || size(self.windows) == 0) && (!has(self.exceptions) || size(self.exceptions) == 0)'
                 slotRef:
                   description: 'The slot that follows this schedule. Immutable. Omit it to create the machine with Cluster API instead.'
                   properties:
@@ -9180,10 +9585,10 @@ spec:
                   description: 'Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated by commas.'
                   items:
                     maxLength: 1024
-                    type: string
+                    x-kubernetes-int-or-string: true
                   maxItems: 256
-                  type: array
-                  x-kubernetes-list-type: atomic
+                  maxLength: 1024
+                  x-kubernetes-preserve-unknown-fields: true
                 enabled:
                   default: true
                   description: 'If false, `status.active` is false, so the machines that follow this schedule provider are removed.'
@@ -9214,13 +9619,12 @@ spec:
                   description: 'Whole hours such as `9`, or inclusive ranges such as `9-17`. An entry can list several, separated by commas.'
                   items:
                     maxLength: 1024
-                    type: string
+                    x-kubernetes-int-or-string: true
                   maxItems: 256
-                  type: array
-                  x-kubernetes-list-type: atomic
+                  maxLength: 1024
+                  x-kubernetes-preserve-unknown-fields: true
                 timezone:
-                  default: UTC
-                  description: 'Time zone of the schedule, for example `Europe/Berlin`.'
+                  description: 'Time zone of the schedule, for example `Europe/Berlin`. The default is UTC.'
                   maxLength: 64
                   type: string
                 windows:
@@ -9233,16 +9637,16 @@ spec:
                           maxLength: 316
                           type: string
                         maxItems: 7
-                        type: array
-                        x-kubernetes-list-type: atomic
+                        maxLength: 316
+                        x-kubernetes-preserve-unknown-fields: true
                       from:
                         description: 'Start time (inclusive), for example `"22:30"`.'
                         maxLength: 16
-                        type: string
+                        x-kubernetes-int-or-string: true
                       to:
                         description: 'End time (exclusive). Use `"24:00"` for midnight. A time before `from` is on the next day.'
                         maxLength: 16
-                        type: string
+                        x-kubernetes-int-or-string: true
                     required:
                       - from
                       - to

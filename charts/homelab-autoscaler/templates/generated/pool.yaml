@@ -87,6 +87,15 @@ rules:
       - patch
       - watch
   - apiGroups:
+      - infra.homecluster.dev
+    resources:
+      - nodehistories
+    verbs:
+      - create
+      - get
+      - list
+      - patch
+  - apiGroups:
       - batch
     resources:
       - jobs

@@ -191,6 +191,7 @@ rules:
     resourceNames:
       - groups.infra.homecluster.dev
       - nodeclaims.infra.homecluster.dev
+      - nodehistories.infra.homecluster.dev
       - nodereclaims.infra.homecluster.dev
       - nodes.infra.homecluster.dev
       - scheduledmachines.5spot.finos.org
@@ -328,6 +329,17 @@ rules:
   - apiGroups:
       - infra.homecluster.dev
     resources:
+      - nodehistories
+    verbs:
+      - get
+      - list
+      - watch
+      - update
+      - patch
+      - delete
+  - apiGroups:
+      - infra.homecluster.dev
+    resources:
       - nodes
     verbs:
       - keep-off
@@ -390,6 +402,7 @@ rules:
       - groups
       - nodes
       - nodeclaims
+      - nodehistories
       - nodereclaims
     verbs:
       - get
@@ -445,6 +458,7 @@ rules:
       - groups
       - nodes
       - nodeclaims
+      - nodehistories
     verbs:
       - get
       - list
@@ -497,6 +511,7 @@ rules:
       - groups
       - nodes
       - nodeclaims
+      - nodehistories
       - nodereclaims
     verbs:
       - get
