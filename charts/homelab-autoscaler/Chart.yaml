@@ -13,4 +13,4 @@ version: 0.7.0
 appVersion: 0.7.0
 kubeVersion: '>=1.30.0-0'
 annotations:
-  homelab-autoscaler.dev/schema: '23'
+  homelab-autoscaler.dev/schema: '24'

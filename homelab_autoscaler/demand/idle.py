@@ -29,9 +29,10 @@ from homelab_autoscaler.demand.candidates import can_be_woken
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.idle_claims import (
     AWAITS_ACTIVITY_CHECK,
+    IDLE_TIMEOUT,
     NOT_NEEDED,
+    RELEASE_WAIT,
     has_other_requests,
-    idle_timeout,
     is_candidate,
     is_for_pods,
     is_watched,
@@ -44,6 +45,7 @@ from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.demand.upcoming import find_feature_wait, settled_at
 from homelab_autoscaler.demand.usage import BlockingPod, is_lasting, is_workload
 from homelab_autoscaler.lifecycle.rules import activity
+from homelab_autoscaler.lifecycle.rules.holds import idle_timeout
 from homelab_autoscaler.lifecycle.rules.hosts import claim_created_for
 from homelab_autoscaler.lifecycle.rules.pause import unusable_node_wait
 from homelab_autoscaler.lifecycle.rules.requests import MachineRequest, RequestInput
@@ -81,9 +83,6 @@ PODS_UNKNOWN: Final = new_condition(
 _MAX_LISTED_PODS: Final = 3
 _EARLIER_RELEASE_TIMEOUT: Final = timedelta(minutes=5)
 """How long a release delays the next one at most, so that a stuck drain does not keep other machines on."""
-IDLE_TIMEOUT: Final = "the idle timeout"
-"""The requester of a machine that no pod needs any more."""
-RELEASE_WAIT: Final = "until it is released"
 _ASLEEP_AFTER: Final = timedelta(minutes=2)
 _CORDON_TIMEOUT: Final = timedelta(hours=24)
 """The minimum idle timeout of a node that a user or another controller has cordoned, for example to upgrade it."""

@@ -3,14 +3,19 @@
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase
-from homelab_api.v2alpha1.demand import WakeOnDemand
 from homelab_autoscaler.claim.sources import SCALABLE, WAKE_ON_DEMAND, current_sources, source_of
+from homelab_autoscaler.lifecycle.rules.holds import idle_timeout
 
 if TYPE_CHECKING:
-    from datetime import datetime, timedelta
+    from datetime import datetime
 
     from homelab_api.v2alpha1 import Group, NodeClaim
 
+IDLE_TIMEOUT: Final = "the idle timeout"
+"""The requester of a machine that no pod needs any more."""
+RELEASE_WAIT: Final = "until it is released"
+MIN_SIZE: Final = "minSize of pool"
+"""Followed by the pool's name, this is the requester of a machine that its pool needs."""
 NOT_NEEDED: Final = "NotNeeded"
 AWAITS_ACTIVITY_CHECK: Final = "AwaitsActivityCheck"
 
@@ -51,9 +56,3 @@ def release_due_at(claim: NodeClaim, group: Group | None) -> datetime | None:
     if stored is None or stored.reason != NOT_NEEDED or stored.last_transition_time is None:
         return None
     return stored.last_transition_time + idle_timeout(group)
-
-
-def idle_timeout(group: Group | None) -> timedelta:
-    """Return the pool's idle timeout, or the default without a pool or `wakeOnDemand`."""
-    setting = group.spec.wake_on_demand if group else None
-    return (setting or WakeOnDemand()).idle_timeout

@@ -29,7 +29,7 @@ from homelab_autoscaler.demand.backoff import (
 from homelab_autoscaler.demand.candidates import Candidate, Candidates
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.freed_room import FreedRoom, RoomWait
-from homelab_autoscaler.demand.idle_claims import idle_timeout
+from homelab_autoscaler.demand.idle_claims import MIN_SIZE
 from homelab_autoscaler.demand.machine_needs import MachineNeeds
 from homelab_autoscaler.demand.pod_fit.choice import Choice, PendingPod, choose_machines
 from homelab_autoscaler.demand.pod_fit.fit import why_unfit
@@ -39,6 +39,7 @@ from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCaus
 from homelab_autoscaler.demand.pod_fit.rooms import expected_room
 from homelab_autoscaler.demand.pod_fit.topology import Topology
 from homelab_autoscaler.demand.upcoming import find_feature_wait
+from homelab_autoscaler.lifecycle.rules.holds import idle_timeout
 from homelab_autoscaler.lifecycle.rules.requests import MachineRequest
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.phase.observation import observe
@@ -59,8 +60,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 
-MIN_SIZE: Final = "minSize of pool"
-"""Followed by the pool's name, this is the requester of a machine that its pool needs."""
 _IGNORED: Final = Rejection(RejectionCause.IGNORED, "is in a pool that ignores the pod")
 _FOLLOWS: Final = Rejection(RejectionCause.FOLLOWED, "is the machine that the pod's app follows")
 _LEFT_BEHIND: Final = Rejection(

@@ -8,8 +8,7 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import DisplayStatus
 from homelab_api.v2alpha1.history import MAX_CAUSES, MAX_TEXT_LENGTH, Intent
 from homelab_autoscaler.claim.sources import CONNECTION, DEPENDENCY, MANUAL, SCHEDULE
-from homelab_autoscaler.demand.idle import IDLE_TIMEOUT, RELEASE_WAIT
-from homelab_autoscaler.demand.plan import MIN_SIZE
+from homelab_autoscaler.demand.idle_claims import IDLE_TIMEOUT, MIN_SIZE, RELEASE_WAIT
 from homelab_autoscaler.lifecycle.events import NODE_PROTECTED
 from homelab_autoscaler.lifecycle.guards.apps import STOPPING_APPS
 from homelab_autoscaler.lifecycle.rules import activity
@@ -39,7 +38,7 @@ _USE_REPORTS: Final = (
     activity.MEASURING.message,
 )
 """The messages about use, which `_describe_use` takes from the check's own answer."""
-_LOAD: Final = re.compile(r"[0-9.]+(%| kB/s)(.*) \(activity\.conf: (\S+) (\S+)\)")
+_LOAD: Final = re.compile(r"[0-9.]+(%| kB/s)(.*) \(activity\.conf: \S+ (\S+)\)")
 """A load that the activity check reports. Its value differs in each answer, but the limit does not."""
 
 
@@ -82,7 +81,8 @@ def _describe_use(slot: Node) -> Iterator[str]:
     record = ActivityRecord.read(slot)
     if record.answer in USE_ANSWERS:
         for reason in record.message.split("; "):
-            yield activity.USE_PREFIX + _LOAD.sub(r"more than \4\1\2 (\3)", reason)
+            steady = _LOAD.sub(r"more than \3\1\2", reason)
+            yield f"activity ({steady})"
 
 
 def _describe_delay(delay: PowerOffDelay) -> str:

@@ -60,7 +60,7 @@ def next_runs(snapshot: SlotSnapshot, settings: Settings) -> list[Run]:
 def recent_run(snapshot: SlotSnapshot, settings: Settings) -> Run | None:
     """Return the latest run whose idle timeout has not ended, or None."""
     tasks, now = tasks_of(snapshot.slot).waking, snapshot.now
-    times = ((task, task.last_run(now - idle_timeout(snapshot), now)) for task in tasks)
+    times = ((task, task.last_run(now - idle_timeout(snapshot.group), now)) for task in tasks)
     return max((_run(snapshot, settings, task, at) for task, at in times if at), default=None)
 
 
@@ -73,4 +73,4 @@ def next_change_at(snapshot: SlotSnapshot, settings: Settings) -> datetime | Non
 def _run(snapshot: SlotSnapshot, settings: Settings, task: ValidTask, at: datetime) -> Run:
     wakes_from = at - boot_window(snapshot, settings)
     power_cycle = _SHUTDOWN_TIME + (snapshot.slot.spec.min_off_time or timedelta())
-    return Run(at, task.name, wakes_from - power_cycle, wakes_from, at + idle_timeout(snapshot))
+    return Run(at, task.name, wakes_from - power_cycle, wakes_from, at + idle_timeout(snapshot.group))

@@ -8,7 +8,7 @@ from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1.history import RETENTION, Ending
-from homelab_autoscaler.demand.idle_claims import idle_timeout
+from homelab_autoscaler.lifecycle.rules.holds import idle_timeout
 from homelab_autoscaler.views.base import JsonView
 from homelab_autoscaler.views.boots import (
     UNKNOWN,

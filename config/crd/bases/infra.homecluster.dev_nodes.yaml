@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: nodes.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '23'
+    homelab-autoscaler.dev/schema: '24'
 spec:
   group: infra.homecluster.dev
   names:

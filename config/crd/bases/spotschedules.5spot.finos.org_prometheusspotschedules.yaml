@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: prometheusspotschedules.spotschedules.5spot.finos.org
   annotations:
-    homelab-autoscaler.dev/schema: '23'
+    homelab-autoscaler.dev/schema: '24'
 spec:
   group: spotschedules.5spot.finos.org
   names:

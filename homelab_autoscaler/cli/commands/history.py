@@ -39,11 +39,11 @@ def history(
     ] = None,
     since: Annotated[
         str | None,
-        typer.Option(metavar="TIME", help="Start at this time, for example 7d or monday.", show_default="35d"),
+        typer.Option(metavar="TIME", help="Start at this time, for example 7d or Monday.", show_default="35d"),
     ] = None,
     at: Annotated[
         str | None,
-        typer.Option(metavar="TIME", help='Show only why the machine was on at this time, such as "tuesday 3am".'),
+        typer.Option(metavar="TIME", help='Show only why the machine was on at this time, such as "Tuesday 3am".'),
     ] = None,
     verbose: Annotated[
         bool, typer.Option("--verbose", "-v", help="Also show what kept the machine on during each boot.")

@@ -21,7 +21,7 @@ def apps_restarted(inputs: GuardInput) -> Delay | None:
     stop = FollowingApps.read(snapshot.slot).stop
     if stop is None or stop.cancelled_at is None or snapshot.is_tested_off:
         return None
-    until, ordered_at = stop.cancelled_at + idle_timeout(snapshot), snapshot.keep_off and snapshot.keep_off.set_at
+    until, ordered_at = stop.cancelled_at + idle_timeout(snapshot.group), snapshot.keep_off and snapshot.keep_off.set_at
     if snapshot.now >= until or (ordered_at and ordered_at >= stop.cancelled_at):
         return None
     message = f"its apps were started again, and are not stopped before {format_time(until)}"

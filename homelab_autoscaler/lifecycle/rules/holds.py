@@ -8,6 +8,7 @@ from homelab_api.v2alpha1 import WakeOnDemand
 if TYPE_CHECKING:
     from datetime import datetime
 
+    from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 _DEFAULT_KEEP_FOR: Final = timedelta(hours=2)
@@ -22,7 +23,7 @@ def keep_for(snapshot: SlotSnapshot) -> timedelta:
     setting = snapshot.group.spec.manual_power_on if snapshot.group else None
     if setting is not None and setting.keep_for is not None:
         return setting.keep_for
-    return idle_timeout(snapshot) if snapshot.slot.spec.activity_check else _DEFAULT_KEEP_FOR
+    return idle_timeout(snapshot.group) if snapshot.slot.spec.activity_check else _DEFAULT_KEEP_FOR
 
 
 def kept_until(snapshot: SlotSnapshot) -> datetime | None:
@@ -33,7 +34,7 @@ def kept_until(snapshot: SlotSnapshot) -> datetime | None:
 def grace_until(snapshot: SlotSnapshot) -> datetime | None:
     """Return until when a person has time to begin to use the machine after its boot, or None."""
     applies = snapshot.boot.has_grace and snapshot.slot.spec.activity_check is not None
-    return _end_if_ahead(snapshot, snapshot.boot.since, idle_timeout(snapshot)) if applies else None
+    return _end_if_ahead(snapshot, snapshot.boot.since, idle_timeout(snapshot.group)) if applies else None
 
 
 def restart_wait_until(snapshot: SlotSnapshot) -> datetime | None:
@@ -56,9 +57,9 @@ def _restart_wait(snapshot: SlotSnapshot) -> timedelta:
     return _RESTART_WAITS[min(snapshot.boot.restarts, len(_RESTART_WAITS) - 1)]
 
 
-def idle_timeout(snapshot: SlotSnapshot) -> timedelta:
-    """Return the idle timeout of the machine's pool, or its default for a pool without `wakeOnDemand`."""
-    setting = snapshot.group.spec.wake_on_demand if snapshot.group else None
+def idle_timeout(group: Group | None) -> timedelta:
+    """Return the pool's idle timeout, or the default without a pool or `wakeOnDemand`."""
+    setting = group.spec.wake_on_demand if group else None
     return (setting or WakeOnDemand()).idle_timeout
 
 

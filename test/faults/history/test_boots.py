@@ -58,8 +58,18 @@ def test_row_names_the_client_the_use_and_the_idle_time(cluster):
     log_out(cluster)
     wait_for_status(cluster, "Off", 900)
     client = f"a connection (tv.lan at {TV}, port 445)"
-    assert rows(cluster) == [(client, [[client], [], ["in use: a desktop session is open"], []], "NotRequested")]
+    assert rows(cluster) == [(client, [[client], [], ["activity (a desktop session is open)"], []], "NotRequested")]
     assert_matches_ledger(cluster)
+
+
+def test_load_that_differs_in_each_answer_is_one_cause(cluster):
+    cluster.add_standalone_machine(boot_seconds=10)
+    set_on(cluster)
+    run_cli(cluster, "auto m")
+    for rate in (511.5, 879.0, 42.1, 60.0):
+        cluster.scripts.use["m"].program = f"the network sends {rate} kB/s (activity.conf: max-sent 10)"
+        cluster.run(310)
+    assert rows(cluster)[0][1][2:] == [["activity (the network sends more than 10 kB/s)"]]
 
 
 def test_row_names_the_pod_and_ends_with_the_idle_timeout(cluster):
