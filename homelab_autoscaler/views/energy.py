@@ -152,7 +152,7 @@ def last_claim_figures(last_claim: LastClaim, group: Group | None) -> Figures:
 
 def energy_counters(
     slot: Node, group: Group | None, since: datetime, now: datetime
-) -> tuple[CounterValues, int | None] | None:
+) -> tuple[CounterValues, float | None] | None:
     """Return the slot's counter metrics and its current estimated watts, or None if it has no energy record.
 
     The counters cover the time since `since`, which is when this operator process became the leader.
@@ -173,7 +173,7 @@ def _countable_interval(slot: Node, record: EnergyRecord, now: datetime) -> Ener
     return open_interval.without_provisional(record.open_interval)
 
 
-def _watts_now(slot: Node, record: EnergyRecord) -> int | None:
+def _watts_now(slot: Node, record: EnergyRecord) -> float | None:
     state = record.open_interval.state
     if state is EnergyState.OFF and possibly_on_since(slot):
         return None  # The machine is reported as off, but may really be on.

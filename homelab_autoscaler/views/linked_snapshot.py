@@ -3,7 +3,7 @@
 from contextlib import suppress
 from dataclasses import fields, replace
 from functools import cached_property
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, override
 
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
@@ -27,6 +27,7 @@ class _SnapshotWithoutNode(SlotSnapshot):
     """For a user who may not read Kubernetes nodes."""
 
     @cached_property
+    @override
     def observation(self) -> Observation:
         """What the operator has last observed."""
         is_on = self.slot.status.power_state is PowerState.ON

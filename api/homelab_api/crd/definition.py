@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.crd.openapi import model_description, object_schema
+from homelab_api.crd.openapi import model_description, nested_models, object_schema
 from homelab_api.crd.retired_fields import add_retired_fields
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.revision import SCHEMA_REVISION
@@ -99,10 +99,10 @@ class Definition:
             "metadata": {"type": "object"},
             **root.pop("properties"),
         }
-        if (status := self.model.model_fields.get("status")) and status.annotation:
+        if status := nested_models(self.model).get("status"):
             # Helm and Flux take an object without `observedGeneration` as ready, before the operator has seen it.
             default = {"default": {"observedGeneration": -1}}
-            properties["status"] = object_schema(status.annotation, defaults=False) | default
+            properties["status"] = object_schema(status, defaults=False) | default
         add_retired_fields(self.model.resource.kind, properties)
         required = sorted({"spec", *root.pop("required", [])})
         return root | {"description": model_description(self.model), "properties": properties, "required": required}

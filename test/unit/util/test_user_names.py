@@ -20,6 +20,7 @@ ACCOUNT = "system:serviceaccount:homelab-autoscaler-system:{}".format
         ("alice@example.com", "alice@example.com"),
         ("system:admin", "system:admin"),
     ],
+    ids=lambda name: name.partition(":")[0],  # A device's account has a random part.
 )
 def test_requests_modes_and_reasons_name_the_device_or_the_service_account(username, shown):
     assert display_name(username) == shown
