@@ -20,7 +20,7 @@ from typer.testing import CliRunner
 from homelab_autoscaler.cli.commands import explain
 from homelab_autoscaler.cli.connection import connected
 from homelab_autoscaler.runtime import ApiError
-from homelab_autoscaler.views.operator import read_operator_status
+from homelab_autoscaler.views.operator import read_operator
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
 from homelab_simulation.demo.processes import ChildProcesses
@@ -128,8 +128,8 @@ def test_resources_that_cannot_be_watched_are_reported_as_stale(homelab):
 
 @pytest.mark.parametrize(("leading", "is_running"), [(None, False), (False, False), (True, True)])
 def test_expired_lease_is_reported_except_by_the_leader_and_is_read_once(homelab, monkeypatch, leading, is_running):
-    check = Mock(wraps=read_operator_status)
-    monkeypatch.setattr("homelab_autoscaler.web.source.read_operator_status", check)
+    check = Mock(wraps=read_operator)
+    monkeypatch.setattr("homelab_autoscaler.web.source.read_operator", check)
     monkeypatch.setattr("homelab_autoscaler.web.source._OPERATOR_CHECK_INTERVAL", 600)
     monkeypatch.setattr("homelab_autoscaler.web.source._OPERATOR_CHECK_TIME_LIMIT", 60)
     with homelab.stopped_operator(), serve_web_ui(homelab.plane.kubeconfig, leading=leading) as origin:
@@ -144,7 +144,7 @@ def test_operator_warning_stays_while_the_lease_cannot_be_read(homelab, origin, 
     url, check = f"{origin}/api/v1/{PATHS['Machine']}", Mock(side_effect=ApiError("unavailable", status=503))
     with homelab.stopped_operator():
         homelab.plane.eventually(lambda: not read_url(url)["operatorRunning"], "the warning")
-    monkeypatch.setattr("homelab_autoscaler.web.source.read_operator_status", check)
+    monkeypatch.setattr("homelab_autoscaler.web.source.read_operator", check)
     assert (read_url(url)["operatorRunning"], check.called) == (False, True)
 
 

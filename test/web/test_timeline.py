@@ -24,13 +24,13 @@ def slot(*changes):
     ],
 )
 def test_timeline_covers_the_last_day_of_the_slot_history(machine, statuses_and_hours_ago):
-    spans = status_timeline(machine, NOW)
+    spans = status_timeline(machine, (), NOW)
     assert [(span.status, (NOW - span.start).total_seconds() / 3600) for span in spans] == statuses_and_hours_ago
 
 
 def test_each_status_is_one_path_and_short_spans_have_a_minimum_width():
     """The SVG has one unit per minute of the last 24 hours. A span without duration is drawn 6 units wide."""
-    spans = status_timeline(slot((12, "Off"), (6, "Starting"), (6, "Off")), NOW)
+    spans = status_timeline(slot((12, "Off"), (6, "Starting"), (6, "Off")), (), NOW)
     assert timeline_paths(spans, NOW) == [
         ("Off", "M720 0h360v1H720zM1080 0h360v1H1080z"),
         ("Starting", "M1080 0h6v1H1080z"),
@@ -39,7 +39,7 @@ def test_each_status_is_one_path_and_short_spans_have_a_minimum_width():
 
 
 def test_timeline_ends_in_the_current_status_and_still_shows_a_recent_boot():
-    spans = status_timeline(slot((0.02, "Starting"), (0.01, "On")), NOW)
+    spans = status_timeline(slot((0.02, "Starting"), (0.01, "On")), (), NOW)
     assert timeline_paths(spans, NOW)[-2:] == [("Starting", "M1434 0h6v1H1434z"), ("On", "M1440 0h30v1H1440z")]
 
 
@@ -60,4 +60,10 @@ def test_claim_and_reason_come_from_the_latest_phase_change_and_reason_is_not_re
     phases += rows((1, "ready"), claim="b", reason="MachineReady")
     machine = Builders.slot(status={"displayStatusHistory": statuses, "recentTransitions": phases})
     assert [entry.claim for entry in status_transitions(machine)] == ["b", "a", "a", "a", None]
-    assert [span.reason for span in status_timeline(machine, NOW)] == [None, "MachineReady", None, None, "MachineReady"]
+    assert [span.reason for span in status_timeline(machine, (), NOW)] == [
+        None,
+        "MachineReady",
+        None,
+        None,
+        "MachineReady",
+    ]

@@ -336,6 +336,7 @@ spec:
                   sleeps.
                 type: string
                 maxLength: 200
+            default: {}
         required:
         - spec
     additionalPrinterColumns:

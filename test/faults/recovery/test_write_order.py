@@ -47,7 +47,7 @@ CHANGES = (
 def step_name(write):
     """Return the name of the step that a write performs, or "" if these tests ignore it."""
     where = f"{write.group}/{write.resource}"
-    if write.verb == "create" and write.resource != "configmaps":
+    if write.verb == "create" and write.resource not in {"configmaps", "nodehistories"}:
         return "evict" if write.subresource else f"job {write.after['metadata']['labels']['type']}"
     if write.verb == "delete":
         return "delete node" if where == NODES else ""

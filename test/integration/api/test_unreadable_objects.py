@@ -1,6 +1,7 @@
 """The CLI, the web UI and the API server with objects that were stored under other CRDs."""
 
 import json
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -11,9 +12,11 @@ from upstream import homelab
 from homelab_api import names
 from homelab_api.crd import definitions
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
+from homelab_api.meta import format_micro_time
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.cli.__main__ import main
 from homelab_autoscaler.cli.connection import connected
+from homelab_autoscaler.install.permissions import LEADER_LEASE
 from kube_sandbox.testing.backends import control_plane_from_env
 
 CRD_FILES = Path(__file__).parents[3] / "config" / "crd" / "bases"
@@ -65,6 +68,18 @@ def plane():
     """A control plane with this project's CRDs, and one damaged object of each sort that was stored before them."""
     with control_plane_from_env() as started:
         start(started)
+        held = {
+            "holderIdentity": "manager",
+            "leaseDurationSeconds": 3600,
+            "renewTime": format_micro_time(datetime.now(UTC)),
+        }
+        lease = {
+            "apiVersion": "coordination.k8s.io/v1",
+            "kind": "Lease",
+            "metadata": {"name": LEADER_LEASE},
+            "spec": held,
+        }
+        started.client.create("/apis/coordination.k8s.io/v1/namespaces/homelab/leases", lease)
         for name, (kind, spec, _) in DAMAGED.items():
             for created in {Node, kind}:
                 started.client.create(path(created), manifest(created, name))

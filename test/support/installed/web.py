@@ -150,7 +150,8 @@ class CookieClient:
 def web_login(kubeconfig, *arguments, url="https://machines.example.com"):
     """Run `web-login`. Return its `exit_code` and `text`, and the `link` and `code` if it printed them."""
     output = io.StringIO()
+    default = [] if any(argument.startswith("--url") for argument in arguments) else [f"--url={url}"]
     with contextlib.redirect_stdout(output), contextlib.redirect_stderr(output):
-        exit_code = main(["web-login", f"--kubeconfig={kubeconfig}", f"--url={url}", *arguments])
+        exit_code = main(["web-login", f"--kubeconfig={kubeconfig}", *default, *arguments])
     link = re.search(r"https://\S+#(\S+)", output.getvalue()) or (None, None)
     return SimpleNamespace(exit_code=exit_code, text=output.getvalue(), link=link[0], code=link[1])

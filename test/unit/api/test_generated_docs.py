@@ -71,7 +71,7 @@ def test_api_reference_lists_every_field_of_every_kind(api_page):
     kinds = {kind for kind in types if isinstance(kind, type) and issubclass(kind, KubeObject)}
     assert {definition.model for definition in DEFINITIONS} == kinds
     for kind in kinds:
-        for part in ("spec", "status"):
+        for part in {"spec", "status"} & set(kind.model_fields):
             for field in kind.model_fields[part].annotation.model_fields.values():
                 assert f"| `{field.alias}` |" in api_page, f"{kind.__name__}.{part}.{field.alias}"
 
@@ -86,7 +86,7 @@ def test_api_reference_lists_every_nested_field(api_page):
     listed |= {field.name for field in RETIRED_FIELDS}  # Users must not set them.
     for definition in DEFINITIONS:
         root = definition.to_json()["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]
-        assert {*field_names(root["spec"]), *field_names(root["status"])} <= listed
+        assert {*field_names(root["spec"]), *field_names(root.get("status", {}))} <= listed
 
 
 def test_reference_lists_every_label_annotation_and_taint(generator, api_page):

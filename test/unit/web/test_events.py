@@ -29,7 +29,7 @@ def test_slot_keeps_its_last_64_events_including_those_of_its_claims():
         )
     last, *earlier = recent.of_slot("lab", "a")
     assert (last.kind, last.name, last.slot, last.at) == ("NodeClaim", "c", "a", clock.now())
-    assert [event.message for event in earlier] == [f"{number}\né" for number in range(69, 6, -1)]
+    assert [event.message for event in earlier] == [f"{number} é" for number in range(69, 6, -1)]
     assert [event.kind for event in recent.latest()[:3]] == ["NodeClaim", "Group", "Node"]
     assert (len(recent.latest()), recent.of_slot("other", "a")) == (64, [])
 

@@ -1438,6 +1438,7 @@ spec:
             metadata:
               type: object
             spec:
+              default: {}
               description: 'The history. It is not a status, because backups leave that out.'
               properties:
                 boots:

@@ -182,4 +182,5 @@ def test_own_object_without_a_usable_spec_is_kept_and_reported(kind, spec):
     needs_spec = bool(spec) or any(info.is_required() for info in type(obj.spec).model_fields.values())
     assert obj.name == "bad"
     assert reported == ([obj] if needs_spec else [])
-    assert bool(obj.spec.unsupported_reason) == (needs_spec or obj.resource.kind == "Node")
+    reason = obj.unreadable_reason if obj.resource.kind == "NodeHistory" else obj.spec.unsupported_reason
+    assert bool(reason) == (needs_spec or obj.resource.kind == "Node")
