@@ -47,7 +47,6 @@ rules:
   verbs:
   - create
   - get
-  - list
   - patch
 - apiGroups:
   - batch

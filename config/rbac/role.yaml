@@ -57,7 +57,6 @@ rules:
   resourceNames:
   - groups.infra.homecluster.dev
   - nodeclaims.infra.homecluster.dev
-  - nodehistories.infra.homecluster.dev
   - nodereclaims.infra.homecluster.dev
   - nodes.infra.homecluster.dev
   - scheduledmachines.5spot.finos.org

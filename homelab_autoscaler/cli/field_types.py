@@ -16,8 +16,9 @@ from homelab_autoscaler.runtime.webhook.admission import field_path
 from homelab_autoscaler.util.yaml_text import Unquoted, as_kubectl_reads, kubectl_value
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from pydantic import ValidationError
-    from pydantic_core import ErrorDetails
 
     from homelab_api.meta import JsonObject
 
@@ -65,7 +66,7 @@ def describe_invalid(error: ValidationError) -> str:
     return sanitize_message(f"{field_path(detail['loc'])}{_describe_problem(detail)}")
 
 
-def _describe_problem(detail: ErrorDetails) -> str:
+def _describe_problem(detail: Mapping[str, Any]) -> str:
     context = detail.get("ctx", {})
     match detail["type"]:
         case "missing":

@@ -117,13 +117,7 @@ MANAGER_PERMISSIONS: Final = (
         "informer; uncached check; owners' reclaim requests; finalizer; cleanup when the slot is deleted",
     ),
     Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodereclaims/status", ("patch",), "status updates"),
-    Permission(
-        PermissionScope.POOLS,
-        _INFRA_GROUP,
-        "nodehistories",
-        ("create", "get", "list", "patch"),
-        "boots and energy; the web UI",
-    ),
+    Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodehistories", ("create", "get", "patch"), "boots and energy"),
     Permission(PermissionScope.POOLS, "batch", "jobs", ("list", "watch"), "informer; uncached check"),
     Permission(
         PermissionScope.JOBS,
@@ -213,7 +207,7 @@ MANAGER_PERMISSIONS: Final = (
         ("get",),
         "check the schema version of the CRDs",
         (
-            *(f"{kind}.{_INFRA_GROUP}" for kind in ("groups", "nodeclaims", "nodehistories", "nodereclaims", "nodes")),
+            *(f"{kind}.{_INFRA_GROUP}" for kind in ("groups", "nodeclaims", "nodereclaims", "nodes")),
             f"scheduledmachines.{_SCHEDULE_GROUP}",
             *(kind.resource.group_resource for kind in spotschedules.KINDS),
         ),
@@ -307,6 +301,7 @@ WEB_UI_PERMISSIONS: Final = (
     Permission(
         PermissionScope.CLUSTER, "authorization.k8s.io", "subjectaccessreviews", ("create",), "authorize web UI users"
     ),
+    Permission(PermissionScope.CLUSTER, _INFRA_GROUP, "nodehistories", ("list",), "the savings of each month"),
     Permission(
         PermissionScope.MANAGER,
         "",

@@ -4,7 +4,7 @@ import re
 from datetime import timedelta
 from html import unescape
 
-import jsonschema
+import jsonschema_rs
 import pytest
 from sample_history import TV, boot, month, months_ago, observe_requests, store_history
 from sample_homelab import API_VERSION, INJECTION_PAYLOAD, read_url, serve_web_ui
@@ -48,7 +48,7 @@ def test_api_serves_boots_and_months_that_match_the_schema(alice, earlier_month)
     history, own, everything = (alice.get(path).json for path in PATHS[2:])
 
     for body, definition in ((history, "History"), (own, "Energy"), (everything, "Energy")):
-        jsonschema.validate(body, {"$defs": schema()["$defs"], "$ref": f"#/$defs/{definition}"})
+        jsonschema_rs.validate({"$defs": schema()["$defs"], "$ref": f"#/$defs/{definition}"}, body)
     assert (history["boots"][0]["wokenBy"], history["boots"][0]["idleSeconds"]) == (TV, 600)
     first_months = [report["months"][0] for report in (own, everything)]
     assert [(it["month"], it["total"]["savedCost"]) for it in first_months] == [

@@ -46,7 +46,6 @@ rules:
   verbs:
   - create
   - get
-  - list
   - patch
 - apiGroups:
   - batch

@@ -20,6 +20,12 @@ rules:
   - subjectaccessreviews
   verbs:
   - create
+- apiGroups:
+  - infra.homecluster.dev
+  resources:
+  - nodehistories
+  verbs:
+  - list
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -131,6 +131,7 @@ def test_status_names_the_field_of_an_unreadable_slot(plane, capsys):
 
 
 def test_on_command_warns_about_unreadable_slot(plane, capsys):
+    plane.client.patch(f"{path(Node)}/m9/status", {"status": {"observedGeneration": 1}})
     code, _, errors = run(plane, capsys, "on", "m9")
     assert code == 0
     assert "does not power m9 on or off: spec.kubernetesNodeName" in errors

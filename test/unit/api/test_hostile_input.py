@@ -146,7 +146,7 @@ def test_schedule_with_too_many_windows_gives_one_validation_error():
 
 @pytest.mark.slow
 def test_stored_object_with_many_invalid_values_keeps_the_valid_ones():
-    spec = {"slotRef": {"name": "m"}, "schedule": {"daysOfWeek": [1] * 20_000 + ["mon", 1]}, "mode": "x" * SIZE}
+    spec = {"slotRef": {"name": "m"}, "schedule": {"daysOfWeek": [True] * 20_000 + ["mon", True]}, "mode": "x" * SIZE}
     machine = ScheduledMachine.from_json({"metadata": {"resourceVersion": "1"}, "spec": spec})
     assert machine.spec.schedule.days_of_week == ["mon"]
 

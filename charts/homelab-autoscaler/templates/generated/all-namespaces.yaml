@@ -50,7 +50,6 @@ rules:
     verbs:
       - create
       - get
-      - list
       - patch
   - apiGroups:
       - batch

@@ -93,7 +93,6 @@ rules:
     verbs:
       - create
       - get
-      - list
       - patch
   - apiGroups:
       - batch

@@ -49,6 +49,12 @@ rules:
       - subjectaccessreviews
     verbs:
       - create
+  - apiGroups:
+      - infra.homecluster.dev
+    resources:
+      - nodehistories
+    verbs:
+      - list
 {{- end }}
 {{- end }}
 {{- if .Values.webUI.enabled }}
