@@ -45,17 +45,17 @@ class HistoryReconciler:
         self._lock = threading.Lock()
         self._unsaved: dict[Request, deque[Sighting]] = {}
 
-    def note(self, event: Event[Any]) -> bool:
+    def keep_if_changed(self, event: Event[Any]) -> bool:
         """Keep what a slot's watch event shows until it is written. Return whether the history may have changed.
 
         A reconcile sees only the latest slot, whose next boot may already have replaced the previous one.
         """
         old, slot = (event.old, event.new) if isinstance(event, UpdateEvent) else (None, event.object)
-        if not _has_history(slot):
+        if not _is_recorded(slot):
             return False
         now = self._deps.clock.now()
         sighting = sight(None if isinstance(event, DeleteEvent) else slot, now)
-        if old is not None and _has_history(old) and sighting == sight(old, now):
+        if old is not None and _is_recorded(old) and sighting == sight(old, now):
             return _energy_inputs(old) != _energy_inputs(slot) and not _is_starting(slot)
         with self._lock:
             self._unsaved.setdefault(Request(slot.namespace, slot.name), deque(maxlen=_MAX_UNSAVED)).append(sighting)
@@ -64,7 +64,7 @@ class HistoryReconciler:
     def reconcile(self, request: Request) -> Result:
         """Write the sightings that have been noted, and the slot's energy."""
         slot = self._deps.cached.slots.get(request.name, request.namespace)
-        if slot is not None and not _has_history(slot):
+        if slot is not None and not _is_recorded(slot):
             return Result()
         try:
             return self._update(request, slot)
@@ -123,7 +123,7 @@ class HistoryReconciler:
         return Result(requeue_after=_RETRY_SECONDS)
 
 
-def _has_history(slot: Node) -> bool:
+def _is_recorded(slot: Node) -> bool:
     return is_current(slot) and not names.LOOKUP_LABELS.items() <= slot.metadata.labels.items()
 
 
@@ -133,7 +133,7 @@ def _energy_inputs(slot: Node) -> object:
 
 
 def _is_starting(slot: Node) -> bool:
-    """Its energy record changes again when the startup has begun, and nothing should compete with that."""
+    """The energy record changes again in a moment. An earlier write would take CPU time from the startup."""
     return slot.status.energy is not None and slot.status.energy.without_days().open_interval.is_provisional
 
 
@@ -156,7 +156,7 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
     pool_changed = changed(lambda group: (group.spec.energy, group.status.manager_outages))
     controller = (
         ControllerBuilder(manager, "history")
-        .watches(Node, mappers.slot, reconciler.note, namespace=namespace)
+        .watches(Node, mappers.slot, reconciler.keep_if_changed, namespace=namespace)
         .watches(Group, mappers.slots_of_group, pool_changed, namespace=namespace, in_informer_thread=True)
         .with_options(resync_period=None, read_your_writes=False)
         .complete(reconciler)

@@ -41,7 +41,7 @@ class MonthlyEnergy(NamedTuple):
     checkpoint: EnergyCheckpoint | None
 
 
-def month_totals(entry: EnergyMonth | EnergyDay) -> EnergyTotals:
+def totals_of(entry: EnergyMonth | EnergyDay) -> EnergyTotals:
     """Return the times and the energy of a month or a day."""
     return EnergyTotals(*(getattr(entry, name) or 0 for name in EnergyTotals._fields))
 
@@ -57,7 +57,7 @@ def advance_months(
 ) -> MonthlyEnergy:
     """Return the months up to `now`. The checkpoint's price applies until then, and that of `tariff` afterwards."""
     last, packed = stored.checkpoint, slot.status.energy if slot else None
-    counted = {day.date: month_totals(day) for day in last.days} if last else {}
+    counted = {day.date: totals_of(day) for day in last.days} if last else {}
     if slot is None or packed is None:
         if last is None:
             return stored

@@ -38,7 +38,7 @@ def _record_latest(rows: Sequence[BootRow], boot: BootRow, sighting: Sighting, g
             return [*rows[:index], _continued(rows[index], boot, sighting, gaps), *rows[index + 1 :]]
     earlier = [row for row in rows if row.start < boot.start]
     if earlier:
-        earlier[-1] = _succeeded_by(earlier[-1], boot, gaps, has_startup=boot.start != sighting.seen_since)
+        earlier[-1] = _before_next_boot(earlier[-1], boot, gaps, has_startup=boot.start != sighting.seen_since)
     new = BootRow(start=boot.start, woken_by=RESTART if earlier and earlier[-1].ending is Ending.RESTARTED else "")
     # After a wrong clock, the slot's record has moved to the present. An open row in the future is the same boot.
     later = [row for row in rows if row.start > boot.start and row.until]
@@ -80,8 +80,8 @@ def _with_stretch(stretches: Sequence[Stretch], start: datetime, sighting: Sight
     return kept if is_unchanged else [*kept, new][-MAX_STRETCHES:]
 
 
-def _succeeded_by(row: BootRow, boot: BootRow, gaps: Sequence[Gap], *, has_startup: bool) -> BootRow:
-    """Return the row before a new boot. Only now does a silence turn out to be a restart."""
+def _before_next_boot(row: BootRow, boot: BootRow, gaps: Sequence[Gap], *, has_startup: bool) -> BootRow:
+    """Return the row that precedes a new boot. A short silence without a startup was a restart."""
     until, ending = min(row.until or boot.start, boot.start), row.ending or Ending.SILENT
     if ending is Ending.SILENT and not has_startup and boot.start - until <= RESTART_WINDOW:
         ending = Ending.RESTARTED

@@ -27,6 +27,8 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node, RequestStatus
     from homelab_api.v2alpha1.request import PowerOffDelay
 
+ACTIVITY: Final = "activity"
+"""The first word of a cause that the activity check has reported."""
 _IDLE_DELAYS: Final = frozenset(
     {"JustBooted", "NeverClaimed", "AppsRestarted", STOPPING_APPS, STILL_REQUESTED, activity.CHECKING.reason}
 )
@@ -82,7 +84,7 @@ def _describe_use(slot: Node) -> Iterator[str]:
     if record.answer in USE_ANSWERS:
         for reason in record.message.split("; "):
             steady = _LOAD.sub(r"more than \3\1\2", reason)
-            yield f"activity ({steady})"
+            yield f"{ACTIVITY} ({steady})"
 
 
 def _describe_delay(delay: PowerOffDelay) -> str:

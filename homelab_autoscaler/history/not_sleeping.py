@@ -1,19 +1,21 @@
 """Finds a machine that has not slept for a day without being meant to stay on, and the cause."""
 
+from collections import defaultdict
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.v2alpha1.history import Ending, Intent
-from homelab_autoscaler.history.rows import observed_stretches, seconds_by_cause, stretch_spans
+from homelab_autoscaler.history.rows import observed_stretches, stretch_spans
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
     from datetime import datetime
 
-    from homelab_api.v2alpha1.history import BootRow, History
+    from homelab_api.v2alpha1.history import BootRow, History, Stretch
 
 _DAY: Final = timedelta(days=1)
 _MIN_UNINTENDED: Final = timedelta(hours=6)
-"""So much of the day must have had no reason in the configuration. A long window can leave little time to sleep."""
+"""The machine must have been on for this long without being meant to. A long window leaves little time to sleep."""
 _RECHECK: Final = timedelta(hours=1)
 _ONLY_IDLE: Final = "its long idle timeout"
 
@@ -36,16 +38,21 @@ def judge_sleep(history: History, now: datetime) -> Verdict:
     due_at = max([rows[0].start, *(end for stretch, _, end in spans if stretch.intent is Intent.USER)]) + _DAY
     if now < due_at:
         return Verdict(reported, due_at)
-    if reported in seconds_by_cause(rows, history.gaps, now - _DAY, now):
+    day = list(observed_stretches(rows, history.gaps, now - _DAY, now))
+    unintended = [(stretch, length) for stretch, length in day if not stretch.intent]
+    if reported in _time_by_cause(day) or sum((length for _, length in unintended), timedelta()) < _MIN_UNINTENDED:
         return Verdict(reported, now + _RECHECK)
-    seconds = dict[str, float]()
-    unintended = [entry for entry in observed_stretches(rows, history.gaps, now - _DAY, now) if not entry[0].intent]
-    for stretch, length in unintended:
-        for cause in stretch.causes:
-            seconds[cause] = seconds.get(cause, 0) + length
-    if sum(length for _, length in unintended) < _MIN_UNINTENDED.total_seconds():
-        return Verdict(reported, now + _RECHECK)
-    return Verdict(max(seconds, key=seconds.__getitem__, default=_ONLY_IDLE), now + _RECHECK)
+    times = _time_by_cause(unintended)
+    return Verdict(max(times, key=times.__getitem__, default=_ONLY_IDLE), now + _RECHECK)
+
+
+def _time_by_cause(stretches: Iterable[tuple[Stretch, timedelta]]) -> dict[str, timedelta]:
+    """A short idle time is the fault of the cause that follows it. A long one is that of the timeout."""
+    times: dict[str, timedelta] = defaultdict(timedelta)
+    for stretch, length in stretches:
+        for cause in stretch.causes or ([_ONLY_IDLE] if length >= _MIN_UNINTENDED else []):
+            times[cause] += length
+    return times
 
 
 def has_slept(before: History, after: History) -> bool:

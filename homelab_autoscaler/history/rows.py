@@ -1,6 +1,6 @@
 """Calculations on the boots of a history."""
 
-from collections import Counter
+from datetime import timedelta
 from itertools import zip_longest
 from typing import TYPE_CHECKING
 
@@ -21,23 +21,15 @@ def stretch_spans(row: BootRow, now: datetime) -> Iterator[tuple[Stretch, dateti
 
 def observed_stretches(
     rows: Iterable[BootRow], gaps: Sequence[Gap], start: datetime, end: datetime
-) -> Iterator[tuple[Stretch, float]]:
-    """Yield the stretches between two times, each with its seconds. Time without an operator does not count."""
+) -> Iterator[tuple[Stretch, timedelta]]:
+    """Yield the stretches between two times, each with its length. Time without an operator does not count."""
     outages = [(gap.start, gap.until or end) for gap in gaps if gap.cause is GapCause.OPERATOR_DOWN]
     for row in rows:
         for stretch, first, last in stretch_spans(row, end):
             span = max(first, start), min(last, end)
             seconds = _overlap(span, span) - sum(_overlap(span, outage) for outage in outages)
             if seconds > 0:
-                yield stretch, seconds
-
-
-def seconds_by_cause(rows: Iterable[BootRow], gaps: Sequence[Gap], start: datetime, end: datetime) -> Counter[str]:
-    """Return for how long each cause kept the machine on between two times."""
-    seconds: Counter[str] = Counter()
-    for stretch, length in observed_stretches(rows, gaps, start, end):
-        seconds.update(dict.fromkeys(stretch.causes, round(length)))
-    return seconds
+                yield stretch, timedelta(seconds=seconds)
 
 
 def _overlap(one: tuple[datetime, datetime], other: tuple[datetime, datetime]) -> float:

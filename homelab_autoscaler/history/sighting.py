@@ -24,7 +24,7 @@ _RESPONDING: Final = frozenset({State.UP, State.STOPPING, State.NO_KUBELET})
 
 @dataclass(frozen=True, slots=True)
 class Sighting:
-    """The parts of a slot that its list of boots and its gaps depend on. Equal sightings differ only in time.
+    """The parts of a slot that its list of boots and its gaps depend on. Comparisons ignore `at`.
 
     Attributes:
         at: When the operator saw the slot.
@@ -68,7 +68,8 @@ def sight(slot: Node | None, now: datetime) -> Sighting:
 
 def _is_first_in_record(record: Boot) -> bool:
     """Return whether the slot's record begins with this boot, and the operator has sent no startup for it."""
-    return record.origin is Origin.UNKNOWN or record.recent_boots == (record.began_at,) == (record.since,)
+    is_only_boot, had_no_startup = record.recent_boots == (record.since,), record.began_at == record.since
+    return record.origin is Origin.UNKNOWN or (is_only_boot and had_no_startup)
 
 
 def _was_shown_off(slot: Node, record: Boot) -> bool:

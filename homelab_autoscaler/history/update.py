@@ -1,5 +1,6 @@
 """Brings a history up to date. The operator stores the result, and readers use it to add the time since that write."""
 
+from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1.energy import Tariff
@@ -22,6 +23,8 @@ if TYPE_CHECKING:
 
 MAX_BOOTS_SIZE: Final = 384 * 1024
 """The bytes of JSON that the boots may take. Each write stores the whole object in etcd, whose limit is 1.5 MB."""
+_MIN_GAP: Final = timedelta(seconds=30)
+"""A shorter gap is dropped when it ends. A GitOps tool that replaces a slot causes one."""
 
 
 def current_history(history: History, slot: Node | None, group: Group | None, now: datetime) -> History:
@@ -79,7 +82,8 @@ def _record_gap(gaps: Sequence[Gap], sighting: Sighting) -> list[Gap]:
     at, cause = sighting.at, sighting.gap
     if [gap.cause for gap in gaps if gap.until is None] == ([cause] if cause else []):
         return list(gaps)
-    ended = [gap if gap.until else gap.model_copy(update={"until": at}) for gap in gaps if gap.until or gap.start < at]
+    kept = (gap for gap in gaps if gap.until or at - gap.start >= _MIN_GAP)
+    ended = [gap if gap.until else gap.model_copy(update={"until": at}) for gap in kept]
     return [*ended, Gap(start=at, cause=cause)] if cause else ended
 
 

@@ -4,10 +4,11 @@ import re
 from collections import Counter, defaultdict
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
-from itertools import pairwise
+from itertools import pairwise, zip_longest
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1.history import RETENTION, Ending
+from homelab_autoscaler.history.causes import ACTIVITY
 from homelab_autoscaler.lifecycle.rules.holds import idle_timeout
 from homelab_autoscaler.views.base import JsonView
 from homelab_autoscaler.views.boots import (
@@ -35,6 +36,7 @@ _NOT_POWER_OFFS: Final = frozenset({Ending.RESTARTED, Ending.BOOT_FAILED, Ending
 _FREQUENT_SHARE: Final = 0.25
 _FREQUENT_COUNT: Final = 3
 """The idle timeout looks too short if doubling it avoids this many boots, and that share of the power-offs."""
+_TIMEOUT_MEANING: Final = "It is the time for which the machine stays on after a boot, or after its last pod."
 _TIMEOUT_FIX: Final = "To change it, set spec.wakeOnDemand.idleTimeout of the pool."
 
 
@@ -65,7 +67,7 @@ class BootSummary(JsonView):
     on_seconds: float
     """How long the machine is known to have been on."""
     idle_seconds: float
-    """The part of `onSeconds` in which nothing needed the machine."""
+    """The part of `onSeconds` in which nothing needed the machine. A wait for a check that finds use does not count."""
     idle_timeout_seconds: float
     """The current idle timeout of the machine's pool."""
     power_offs: int
@@ -73,7 +75,7 @@ class BootSummary(JsonView):
     woken_again: int
     """How many of `powerOffs` were followed by a boot within the idle timeout."""
     woken_again_after_idle: int
-    """How many of `wokenAgain` followed a power-off for idleness. Twice the idle timeout avoids these boots."""
+    """How many of `wokenAgain` followed the end of the idle timeout. Twice that timeout avoids these boots."""
     lines: tuple[Line, ...]
     """All of this in words."""
 
@@ -130,22 +132,24 @@ def _summarize(boots: Sequence[BootReport], start: datetime, timeout: timedelta)
     wakers = tuple(Waker(*entry) for entry in Counter(labels[name] for name in waker_names).most_common())
     keepers = _keepers(seconds_by_causes, labels)
     on_seconds = sum(_on_seconds(boot, start) for boot in boots)
-    idle_seconds = seconds_by_causes.get((), 0)
+    idle_seconds = sum(_idle_seconds(boot, start) for boot in boots)
     power_offs = sum(boot.end is not None and boot.ending not in _NOT_POWER_OFFS for boot in boots)
     early = [
         boot
         for boot, following in pairwise(boots)
         if boot.end and boot.ending not in _NOT_POWER_OFFS and following.start - boot.end <= timeout
     ]
-    after_idle = sum(boot.ending == Ending.NOT_REQUESTED and boot.idle_seconds != 0 for boot in early)
+    after_idle = sum(_has_waited_for(boot, timeout) for boot in early)
+    after_activity = sum(_is_activity(boot.last_kept_on_by) for boot in early)
     kept_on = _ranking(f"{it.name}: {format_seconds(it.seconds)}" for it in keepers)
     idle_part, is_mostly_idle = f", of which {format_seconds(idle_seconds)} idle", idle_seconds > on_seconds / 2
+    verdict = _judge_timeout(after_idle, power_offs, timeout, is_mostly_idle=is_mostly_idle)
     lines = (
         Line("Woken most by", _ranking(f"{it.name}: {it.boots} of {_count(len(begun), 'boot')}" for it in wakers)),
         Line("Kept on longest by", "nothing" if idle_seconds and not keepers else kept_on),
         Line("Time on", format_seconds(on_seconds) + (idle_part if idle_seconds else "")),
-        Line("Woken again soon", _describe_early_wakes(len(early), power_offs, timeout)),
-        Line("Idle timeout", _judge_timeout(after_idle, power_offs, timeout, is_mostly_idle=is_mostly_idle)),
+        Line("Woken again soon", _describe_early_wakes(len(early), after_activity, power_offs, timeout)),
+        Line("Idle timeout", f"{verdict}\n{_TIMEOUT_MEANING}"),
     )
     return BootSummary(
         woken_by=wakers,
@@ -169,6 +173,25 @@ def _on_seconds(boot: BootReport, cutoff: datetime) -> float:
         return 0
     observed = (stretch for stretch in boot.stretches if stretch.gap is None)
     return sum(_seconds_after(cutoff, stretch.start, stretch.last_time) for stretch in observed)
+
+
+def _idle_seconds(boot: BootReport, cutoff: datetime) -> float:
+    """The check runs only after the idle timeout. If it finds use, the machine was probably in use before, too."""
+    return sum(
+        _seconds_after(cutoff, stretch.start, stretch.last_time)
+        for stretch, following in zip_longest(boot.stretches, boot.stretches[1:])
+        if stretch.causes == () and not (following and _is_activity(following.causes))
+    )
+
+
+def _is_activity(causes: Sequence[str] | None) -> bool:
+    return any(cause.startswith(f"{ACTIVITY} (") for cause in causes or ())
+
+
+def _has_waited_for(boot: BootReport, timeout: timedelta) -> bool:
+    """Return whether the idle timeout decided the end. It does not follow activity, a mode or a schedule's window."""
+    has_waited = (boot.idle_seconds or 0) >= timeout.total_seconds() / 2
+    return boot.ending == Ending.NOT_REQUESTED and has_waited and not _is_activity(boot.last_kept_on_by)
 
 
 def _keepers(seconds_by_causes: dict[tuple[str, ...] | None, float], labels: dict[str, str]) -> tuple[Keeper, ...]:
@@ -205,18 +228,20 @@ def _count(number: int, noun: str) -> str:
     return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
 
 
-def _describe_early_wakes(early: int, power_offs: int, timeout: timedelta) -> str:
-    within = format_seconds(timeout.total_seconds())
-    return f"{early} of {_count(power_offs, 'time')} within {within} (the idle timeout) of going off"
+def _describe_early_wakes(early: int, after_activity: int, power_offs: int, timeout: timedelta) -> str:
+    text = f"Within {format_seconds(timeout.total_seconds())} after {early} of {_count(power_offs, 'power-off')}"
+    if after_activity:
+        text += f". {after_activity} of those followed activity. Then two idle checks end a boot, and not the timeout."
+    return text
 
 
 def _judge_timeout(avoidable: int, power_offs: int, timeout: timedelta, *, is_mostly_idle: bool) -> str:
     current, doubled = (format_seconds(factor * timeout.total_seconds()) for factor in (1, 2))
     if power_offs < _FREQUENT_COUNT:
         return f"{current}. The machine has not gone off often enough to judge it."
-    avoided = _count(avoidable, "boot")
+    avoided = f"{avoidable} of {_count(power_offs, 'power-off')}"
     if avoidable >= max(_FREQUENT_COUNT, _FREQUENT_SHARE * power_offs):
         return f"{current} looks too short: {doubled} would have avoided {avoided}. {_TIMEOUT_FIX}"
     if is_mostly_idle:
         return f"{current} may be too long: the machine was idle for most of its time on. {_TIMEOUT_FIX}"
-    return f"{current} looks long enough: {doubled} would have avoided {f'only {avoided}' if avoidable else 'no boot'}."
+    return f"{current} looks right: {doubled} would have avoided {f'only {avoided}' if avoidable else 'no power-off'}."

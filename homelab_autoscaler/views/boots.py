@@ -38,7 +38,7 @@ _GAPS: Final[dict[str, str]] = {
     GapCause.OPERATOR_DOWN: "the operator was not running",
     GapCause.RECLAIMED: "its owner had reclaimed the machine",
     GapCause.NO_ANSWER: "the machine did not respond",
-    GapCause.NOT_MANAGED: "the operator did not manage the machine",
+    GapCause.NOT_MANAGED: "the machine had been removed from its pool",
 }
 
 
@@ -138,7 +138,7 @@ class _Part(NamedTuple):
     def text(self) -> str:
         if self.gap:
             return f"{UNKNOWN}, because {_GAPS[self.gap]}"
-        return "not recorded" if self.causes is None else "; ".join(self.causes) or "idle"
+        return "not recorded" if self.causes is None else "; ".join(self.causes) or "nothing known (idle)"
 
 
 def gap_report(gap: Gap, now: datetime) -> GapReport:

@@ -86,6 +86,7 @@ class EnergyUsage:
         watts_now: The current power draw. Always an estimate, because meters are not polled.
         kwh_total: The total since recording began. It must never decrease while the slots exist. A meter's final
             reading may be lower than the estimate, so a metered machine's use is added only after it powers off.
+        late_start: `since`, if it is within the last 31 days, so that the periods lack the time before it.
     """
 
     periods: Mapping[EnergyPeriod, Figures]
@@ -93,6 +94,7 @@ class EnergyUsage:
     since: datetime | None = None
     watts_now: float | None = None
     kwh_total: float | None = None
+    late_start: datetime | None = None
 
 
 def slot_energy(
@@ -121,20 +123,28 @@ def slot_energy(
         )
     total_joules = record.total_joules + _countable_interval(slot, record, now).tally().joules
     kwh_total = total_joules / JOULES_PER_KWH if total_joules or has_estimate else None
+    is_late = record.since.astimezone(zone).date() > today - timedelta(days=EnergyPeriod.MONTH)
     return EnergyUsage(
-        figures, time_zone=str(zone), since=record.since, watts_now=_watts_now(slot, record), kwh_total=kwh_total
+        figures,
+        time_zone=str(zone),
+        since=record.since,
+        watts_now=_watts_now(slot, record),
+        kwh_total=kwh_total,
+        late_start=record.since if is_late else None,
     )
 
 
 def sum_energy(machines: Sequence[EnergyUsage], periods: Iterable[EnergyPeriod] = EnergyPeriod) -> EnergyUsage:
     """Add up the energy use of several machines. Each of them must have figures for all `periods`."""
     zones = {machine.time_zone for machine in machines}
+    since = min((machine.since for machine in machines if machine.since), default=None)
     return EnergyUsage(
         periods={period: sum_figures([machine.periods[period] for machine in machines]) for period in periods},
         time_zone=zones.pop() if len(zones) == 1 else None,
-        since=min((machine.since for machine in machines if machine.since), default=None),
+        since=since,
         watts_now=_sum_known(machine.watts_now for machine in machines),
         kwh_total=_sum_known(machine.kwh_total for machine in machines),
+        late_start=since if any(machine.late_start == since for machine in machines) else None,
     )
 
 

@@ -29,6 +29,8 @@ class EnergyReport(JsonView):
     today: Figures
     last_7_days: Figures
     last_31_days: Figures
+    since: datetime | None = None
+    """When these figures begin, if that is within the last 31 days. They begin again if a slot is created again."""
 
 
 @dataclass(frozen=True, slots=True)

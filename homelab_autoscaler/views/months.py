@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1.energy import Tariff
 from homelab_autoscaler.energy.accounting import MICROS_PER_UNIT, sum_tallies
-from homelab_autoscaler.energy.months import month_totals
+from homelab_autoscaler.energy.months import totals_of
 from homelab_autoscaler.util.sorting import natural_key
 from homelab_autoscaler.views.base import JsonView
 from homelab_autoscaler.views.energy import Figures, sum_figures, tally_figures
@@ -130,7 +130,7 @@ def _machine_months(machine: RecordedMachine) -> Iterator[tuple[str, MonthFigure
 
 def _month_figures(entries: Sequence[EnergyMonth]) -> MonthFigures:
     """Return the figures of a machine's entries for one month."""
-    tally = sum_tallies(map(month_totals, entries))
+    tally = sum_tallies(map(totals_of, entries))
     # The slot's watts of today do not show whether it had any in that month.
     has_estimate = bool(tally.saved_joules) or tally.joules > tally.measured_joules
     figures = tally_figures(tally, Tariff(), has_estimate=has_estimate)

@@ -172,7 +172,7 @@ def energy_report(energy: EnergyUsage) -> EnergyReport:
     today, week, month = (
         energy.periods[period] for period in (EnergyPeriod.TODAY, EnergyPeriod.WEEK, EnergyPeriod.MONTH)
     )
-    return EnergyReport(energy.watts_now, energy.kwh_total, energy.time_zone, today, week, month)
+    return EnergyReport(energy.watts_now, energy.kwh_total, energy.time_zone, today, week, month, energy.late_start)
 
 
 _BLOCKING_INFO_CONDITIONS: Final = frozenset({GroupCondition.FROZEN, SlotCondition.DRAIN_BLOCKED})

@@ -122,10 +122,10 @@ class SampleHomelab:
         self.plane, self.now = plane, datetime.now(UTC)
         plane.install_crds(Path(__file__).parents[2] / "config" / "crd" / "bases")
         plane.client.create("/api/v1/namespaces", {"metadata": {"name": "homelab"}})
+        self._create_lease()
         self._create_objects()
 
     def _create_objects(self):
-        self._create_lease()
         for pool in ("rack", "workstations"):
             self.put("Group", pool, spec={"energy": TARIFF})
         for name, row in MACHINES.items():

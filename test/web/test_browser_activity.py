@@ -35,7 +35,7 @@ def page(chromium, lab, tmp_path):
     with ChildProcesses(tmp_path) as children, open_window(chromium, **PHONE) as window:
         dashboard = children.start("dashboard", ["dashboard", *flags])
         lab.pool.until("the URL is printed", lambda: "secret=" in dashboard.tail())
-        yield open_tab(window, re.search(r"http:\S+secret=\S+", dashboard.tail())[0])
+        yield open_tab(window, re.search(r"http:\S+secret=\S+", dashboard.tail())[0], "Operator stopped")
 
 
 def test_machine_in_use_shows_the_reason_as_text_and_how_to_power_it_off(lab, page):
@@ -59,7 +59,7 @@ def test_machine_in_use_shows_the_reason_as_text_and_how_to_power_it_off(lab, pa
 
     page.get_by_role("link", name="Off", exact=True).tap()
     expect(page.locator("main")).to_contain_text("Pods that are removed")
-    expect(page.locator("main")).to_contain_text("powered off when it is not in use")
+    expect(page.locator("main")).to_contain_text("is not powered off yet: in use")
 
 
 @pytest.mark.exhaustive

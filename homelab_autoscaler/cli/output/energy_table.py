@@ -7,6 +7,8 @@ from rich.console import Group as Stack
 from rich.table import Table
 from rich.text import Text
 
+from homelab_api.meta import join_first
+from homelab_autoscaler.util.local_time import format_local
 from homelab_autoscaler.views.energy import EnergyPeriod, sum_energy, sum_figures
 from homelab_autoscaler.views.months import Amount, MonthFigures
 
@@ -20,6 +22,7 @@ if TYPE_CHECKING:
 _PERIOD_LABELS: Final = {EnergyPeriod.TODAY: "today", EnergyPeriod.WEEK: "7 days", EnergyPeriod.MONTH: "31 days"}
 _FIGURE_COLUMNS: Final = ("HOURS\nON", "HOURS\nUNKNOWN", "KWH", "SOURCE", "COST", "SAVED\nKWH", "SAVED")
 _UNKNOWN: Final = "-"
+_MAX_LISTED: Final = 3
 _TOTAL: Final = "TOTAL"
 
 
@@ -39,6 +42,8 @@ def periods_table(title: str, usage_by_name: Mapping[str, EnergyUsage]) -> Rende
         notes.append("To estimate kWh without a power meter, set spec.watts.idle on the slot.")
     if any(usage.since is None for usage in usage_by_name.values()):
         notes.append("Some machines have no data yet. Recording starts when they next power on or off.")
+    if late := [f"{name} since {format_local(it.late_start)}" for name, it in usage_by_name.items() if it.late_start]:
+        notes.append(f"These figures include {join_first(late, _MAX_LISTED)}. For earlier days, use --month.")
     label_headers = (title, "")  # The column of periods has no header.
     return Stack(_figures_table(label_headers, rows), Text("\n".join(notes), style="dim"), Text())
 

@@ -49,7 +49,7 @@ def print_time(name: str, report: BootHistory, at: datetime) -> None:
     if selected.gaps:
         typer.echo(f"It is unknown whether {name} was on at {when}, because {selected.gaps[0].text}.")
     elif current and not selected.boots[0].has_failed:
-        reason = "The cause was not recorded" if current.causes is None else "It was idle"
+        reason = "The cause was not recorded" if current.causes is None else "Nothing is known to have needed it"
         typer.echo(f"{name} was on at {when}. {f'It was kept on by {current.text}' if current.causes else reason}.")
     elif report.since is None or at < report.since:
         begins = f"begins at {format_local(report.since)}" if report.since else "is empty"

@@ -78,7 +78,7 @@ def test_history_prints_each_boot_and_gap_in_local_time_and_a_summary(run):
     ]
     assert f"Woken most by: {TV}: 2 of 2 boots" in lines
     assert f"Kept on longest by: {BACKUP}: 1h30m" in lines
-    assert "Woken again soon: 1 of 2 times within 10m (the idle timeout) of going off" in lines
+    assert "Woken again soon: Within 10m after 1 of 2 power-offs" in lines
     assert f"{DAY} 02:00 03:30 {BACKUP}" in run("history", "nas", "-v").lines
 
 
@@ -93,7 +93,7 @@ def test_narrow_terminal_gets_the_cells_of_a_boot_below_each_other(run):
     ("at", "answer"),
     [
         (f"last {NIGHT:%A} 3am", f"nas was on at {DAY} 03:00 IST. It was kept on by {BACKUP}."),
-        (f"{NIGHT:%F} 04:05", "04:05 IST. It was idle."),
+        (f"{NIGHT:%F} 04:05", "04:05 IST. Nothing is known to have needed it."),
         (f"{NIGHT:%F} 04:12", f"nas was off at {DAY} 04:12 IST."),
         (f"{NIGHT:%F} 01:30", f"unknown whether nas was on at {DAY} 01:30 IST, because the operator was not running."),
         ("20 days ago", "because its history begins at"),

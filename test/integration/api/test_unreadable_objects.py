@@ -134,7 +134,7 @@ def test_on_command_warns_about_unreadable_slot(plane, capsys):
     plane.client.patch(f"{path(Node)}/m9/status", {"status": {"observedGeneration": 1}})
     code, _, errors = run(plane, capsys, "on", "m9")
     assert code == 0
-    assert "does not power m9 on or off: spec.kubernetesNodeName" in errors
+    assert "m9 is not powered on: spec.kubernetesNodeName" in errors
 
 
 def test_schedule_command_reports_unreadable_schedules(plane, capsys):

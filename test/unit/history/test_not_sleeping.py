@@ -27,6 +27,7 @@ def awake(*parts):
         ([("tv", 3), ("backup", 19), ("tv", 2)], "backup"),
         ([("tv", 0.1), ("", 0.4)] * 48, "tv"),
         ([("", 24)], "its long idle timeout"),
+        ([("tv", 0.1), ("", 23.9)], "its long idle timeout"),
         ([("on", 48)], ""),
         ([("on", 48), ("tv", 23)], ""),
         ([("on", 48), ("tv", 24)], "tv"),
@@ -52,6 +53,12 @@ def test_cause_is_what_kept_the_machine_on_longest_without_being_meant_to(parts,
 def test_reported_cause_is_replaced_only_after_a_day_without_it(later, cause):
     history, now = awake(("tv", 24), *later)
     assert judge_sleep(history.model_copy(update={"reported_cause": "tv"}), now).cause == cause
+
+
+def test_short_request_does_not_replace_a_reported_idle_timeout():
+    history, now = awake(("", 25), ("tv", 0.1))
+    reported = "its long idle timeout"
+    assert judge_sleep(history.model_copy(update={"reported_cause": reported}), now).cause == reported
 
 
 @pytest.mark.parametrize(("ending", "cause"), [("Restarted", "tv"), ("NotRequested", "")])

@@ -93,7 +93,7 @@ def test_summary_counts_one_workload_or_client_as_one(wakers, expected):
     assert [(it.name, it.seconds) for it in report.summary.kept_on_by] == [(name, 1200) for name in expected]
 
 
-@pytest.mark.parametrize(("timeout", "early", "verdict"), [("10m", 0, "long enough"), ("15m", 4, "too short")])
+@pytest.mark.parametrize(("timeout", "early", "verdict"), [("10m", 0, "right"), ("15m", 4, "too short")])
 def test_summary_counts_wakes_within_the_idle_timeout_of_the_pool(timeout, early, verdict):
     report = report_of(*(boot(minute(55 * index), TV, (30, TV), (10,)) for index in range(5)), idle_timeout=timeout)
 
@@ -106,6 +106,17 @@ def test_only_power_offs_for_idleness_count_against_the_idle_timeout():
     report = report_of(*(boot(minute(11 * n), TV, (10, TV), ending=ending) for n, ending in enumerate(endings)))
 
     assert (report.summary.power_offs, report.summary.woken_again, report.summary.woken_again_after_idle) == (3, 3, 0)
+
+
+@pytest.mark.parametrize(
+    ("stretches", "idle_minutes"), [([(10,), (30, "activity (a film)"), (5,)], 5), ([(44, "a schedule"), (1,)], 1)]
+)
+def test_idle_timeout_is_not_blamed_for_a_power_off_that_it_did_not_decide(stretches, idle_minutes):
+    report = report_of(*(boot(minute(50 * index), TV, *stretches) for index in range(5)))
+
+    summary = report.summary
+    assert (summary.woken_again, summary.woken_again_after_idle, summary.idle_seconds) == (4, 0, 5 * idle_minutes * 60)
+    assert "10m looks right" in lines_of(report)["Idle timeout"]
 
 
 def test_idle_timeout_may_be_too_long_if_the_machine_is_mostly_idle():
