@@ -42,7 +42,7 @@ class _SlotEnergy(NamedTuple):
 
     labels: tuple[str, str]
     counters: CounterValues
-    current_watts: int | None
+    current_watts: float | None
     has_estimate: bool
     may_have_meter: bool
     currency: str | None

@@ -80,7 +80,9 @@ def project_permissions(actor):
 
 
 PROVIDERS = ("prometheusspotschedules", "timebasedspotschedules")
-READS = dict.fromkeys(("groups", "nodes", "nodeclaims", "nodereclaims", "scheduledmachines", *PROVIDERS), frozenset())
+READS = dict.fromkeys(
+    ("groups", "nodes", "nodeclaims", "nodehistories", "nodereclaims", "scheduledmachines", *PROVIDERS), frozenset()
+)
 MANAGE = {"create", "update", "patch", "delete"}
 WRITES_OF_ROLE = {
     "view": {},
@@ -92,6 +94,7 @@ WRITES_OF_ROLE = {
     "homelab-autoscaler-admin": {
         **dict.fromkeys(("groups", *PROVIDERS), MANAGE),
         "nodes": MANAGE | {"keep-off"},
+        "nodehistories": MANAGE - {"create"},
         **dict.fromkeys(("nodeclaims", "scheduledmachines"), MANAGE | {"force"}),
         **dict.fromkeys(("nodes/status", "nodeclaims/status"), frozenset({"patch"})),
     },

@@ -137,7 +137,10 @@ def test_slot_can_be_edited_and_corrected_after_a_node_takes_its_address(cluster
 def test_schedule_of_a_standalone_machine_cannot_have_kill_if_commands(pool, api):
     api.create(SLOTS, slot("scheduled-nas"))
     pool.until("the operator knows the slot", lambda: pool.slot("scheduled-nas").status.probe)
-    spec = {"slotRef": {"name": "scheduled-nas"}, "schedule": {"daysOfWeek": ["mon"], "hoursOfDay": ["9"]}}
+    spec = {
+        "slotRef": {"name": "scheduled-nas"},
+        "schedule": {"daysOfWeek": ["mon"], "hoursOfDay": ["9"], "timezone": "UTC"},
+    }
     body = {"apiVersion": "5spot.finos.org/v1beta1", "kind": "ScheduledMachine", "metadata": {"name": "nas"}}
     path = f"/apis/{body['apiVersion']}/namespaces/{pool.namespace}/scheduledmachines"
     assert submit(api, body | {"spec": spec}, path) == ("", [])

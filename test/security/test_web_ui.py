@@ -382,7 +382,9 @@ def test_cookie_of_the_longest_token_passes_nginx(site):
     assert MAX_TOKEN_LENGTH - 4 <= len(token) <= MAX_TOKEN_LENGTH
     browser = CookieClient(site.proxy.port)
     assert browser.sign_in(token).status == 303
-    response = browser.post_form("/dashboard/pools/cellar/neighbour/freeze?for=1h", csrf_token=browser.csrf_token())
+    form = browser.page("/dashboard/pools/cellar/neighbour/freeze").text
+    action = unescape(re.search(r'action="([^"]*/freeze[^"]*)"', form)[1])
+    response = browser.post_form(f"{action}&for=1s", csrf_token=browser.csrf_token())
     assert response.status == 303, "the cookie with the notice fits too"
     assert browser.page().status == 200
 

@@ -43,6 +43,7 @@ from homelab_api.v2alpha1 import (
     NodeClaimRequest,
     NodeClaimSpec,
     NodeClaimStatus,
+    NodeHistory,
     NodeReclaim,
     NodeReclaimSpec,
     NodeReclaimStatus,
@@ -141,6 +142,27 @@ ENERGY_RECORD = {
     "counters": {"since": TIMESTAMP, "estimatedJoules": 1, "costMicros": 320, **ENERGY_COUNTERS},
 }
 
+PERIOD = {"from": TIMESTAMP, "until": TIMESTAMP}
+STRETCH = {"from": TIMESTAMP, "causes": ["a user (alice)"], "intent": "User"}
+TOTALS = dict.fromkeys(
+    ("onSeconds", "joules", "measuredJoules", "savedJoules", "unknownSeconds", "unknownWattsSeconds"), 5
+)
+HISTORY = {
+    "since": TIMESTAMP,
+    "boots": [PERIOD | {"wokenBy": "a schedule", "stretches": [STRETCH], "ending": "Off"}],
+    "gaps": [PERIOD | {"cause": "OperatorDown"}],
+    "months": [{"month": "2026-03", "currency": "EUR", "costMicros": 1, "savedCostMicros": 2, **TOTALS}],
+    "checkpoint": {
+        "at": TIMESTAMP,
+        "since": TIMESTAMP,
+        "days": [{"date": "2026-03-04", **TOTALS}],
+        "openInterval": ENERGY_RECORD["openInterval"] | {"watts": 1.5},
+        "pricePerKWh": "0.32",
+        "currency": "EUR",
+    },
+    "pool": "pool",
+    "reportedCause": "a user (alice)",
+}
 CONNECTIONS = {"ports": [445], "ignoreClients": ["192.0.2.8/29"]}
 PROBE = {
     "tcpSocket": {"host": "nas.lan", "port": 22},
@@ -248,6 +270,7 @@ FULL_OBJECTS = [
             claim="w1-7f4b9c00",
             requests=REQUESTS,
             power_off_delays=[{"reason": "InUse", "message": "in use: guest 100 is running"}],
+            obstacles=[{"reason": "DeviceShared", "message": "another slot has the plug", "blocksPowerOn": True}],
             last_claim=LastClaim(
                 name="w1-00000000",
                 uid="u",
@@ -330,6 +353,7 @@ FULL_OBJECTS = [
             observed_generation=2,
         ),
     ),
+    NodeHistory(metadata=METADATA, spec=HISTORY),
     NodeReclaim(
         metadata=METADATA,
         spec=NodeReclaimSpec(
@@ -341,7 +365,11 @@ FULL_OBJECTS = [
             scheduled_machine="evenings",
         ),
         status=NodeReclaimStatus(
-            phase=ReclaimPhase.HELD, node_name="desk", conditions=[CONDITION], observed_generation=2
+            phase=ReclaimPhase.HELD,
+            node_name="desk",
+            conditions=[CONDITION],
+            observed_generation=2,
+            deleted_replacements=[{"workload": "w", "podUid": "u"}],
         ),
     ),
     ScheduledMachine(
@@ -438,7 +466,7 @@ def test_example_sets_every_schema_field(full):
     crd = next(crd for crd in definitions() if crd["spec"]["names"]["kind"] == full.resource.kind)
     schema = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
     body = full.to_json()
-    for part in ("spec", "status"):
+    for part in {"spec", "status"} & set(schema["properties"]):
         for path in field_paths(schema["properties"][part], f".{part}"):
             if path.startswith((".spec.power", ".spec.activityCheck")):
                 continue  # Drivers exclude each other and pod specs. See test_valid_slots_build_valid_jobs.py.
@@ -456,9 +484,9 @@ def test_round_trip_preserves_spec_and_status(api, collection_path, full):
     path = collection_path(full)
     created = api.create(path, body, fieldValidation="Strict")
     assert created["spec"] == body["spec"]
-    status = {"observedGeneration": None, **body["status"]}  # Remove the CRD's default.
-    patched = api.patch(f"{path}/{full.name}/status", {"status": status}, fieldValidation="Strict")
-    assert patched["status"] == body["status"]
+    if "status" in body:
+        status = {"observedGeneration": None, **body["status"]}  # Remove the CRD's default.
+        patched = api.patch(f"{path}/{full.name}/status", {"status": status}, fieldValidation="Strict")
+        assert patched["status"] == body["status"]
     read = type(full).from_json(api.get(f"{path}/{full.name}"))
-    assert read.spec == full.spec
-    assert read.status == full.status
+    assert read.model_copy(update={"metadata": full.metadata}) == full
