@@ -271,6 +271,8 @@ class KubeObject(KubeModel):
     resource: ClassVar[ResourceInfo]
     read_limit: ClassVar[int] = 512 * 1024
     """The bytes that are read of each string, list or map. At least 64 KiB, unless all fields are expendable."""
+    is_large: ClassVar[bool] = False
+    """Large objects are normal, and are never cached. One that fits in a response buffer is then parsed whole."""
     expendable_fields: ClassVar[tuple[str, ...]] = ()
     """Path prefixes of fields that are safe to read only in part. `ALL_FIELDS` matches every field."""
 

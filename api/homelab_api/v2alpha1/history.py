@@ -181,6 +181,7 @@ class NodeHistory(KubeObject):
 
     resource: ClassVar[ResourceInfo] = ResourceInfo(names.GROUP, "v2alpha1", "NodeHistory", "nodehistories")
     read_limit: ClassVar[int] = 4 * 1024 * 1024
+    is_large: ClassVar[bool] = True
 
     spec: History = Field(default_factory=History)
     """The history. It is not a status, because backups leave that out."""

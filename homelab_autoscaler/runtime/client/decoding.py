@@ -128,6 +128,8 @@ def _bound(kind: type[KubeObject], obj: JsonObject) -> JsonObject:
     metadata = obj.get("metadata")
     if isinstance(metadata, dict):
         metadata.pop("managedFields", None)
+    if kind.is_large:
+        return obj
     text = orjson.dumps(obj)
     containers = _count_containers(text)
     if containers <= MAX_DEPTH and len(text) + VALUE_COST * (containers + text.count(b",")) <= _SMALL_OBJECT_SIZE:

@@ -99,7 +99,7 @@ def test_bad_commands_change_nothing(lab, broker, home, start_bridge):
     assert topic == f"{base}{machine}/mode/set"
 
     home.send(machine, "mode", "on", "Rejected (Mode): retained commands are ignored", retain=True)
-    for payload in ("ON", "", " on", '{"state": "on"}', b"\xff\x00", "on" * 5_000_000):
+    for payload in ("online", "", "o n", '{"state": "on"}', b"\xff\x00", "on" * 5_000_000):
         home.publish(topic, payload)
     home.until(lambda: "the payload must be on or off or auto" in home.state(machine)["last_command"]["result"])
     home.send("server", "mode", "auto", "nothing to change")
