@@ -8,7 +8,7 @@ import decimal
 from dataclasses import dataclass
 from typing import Annotated, Final
 
-from pydantic import AllowInfNan, BeforeValidator, PlainSerializer
+from pydantic import AfterValidator, AllowInfNan, BeforeValidator, PlainSerializer
 
 
 @dataclass(frozen=True, slots=True)
@@ -296,10 +296,19 @@ IntOrText = Annotated[str, _AS_TEXT, IntOrString()]
 """Text that the webhook checks, and that needs no quotes if it is a whole number."""
 ONE_OR_MORE: Final = (BeforeValidator(_as_text_list), ListOrItem())
 """The markers of a list of texts that the webhook checks, and whose only item needs no brackets."""
+
+
+def _without_empty_fraction(value: float) -> float:
+    return int(value) if value.is_integer() else value
+
+
 Number = Annotated[
-    float, AllowInfNan(allow_inf_nan=False), PlainSerializer(lambda value: int(value) if value.is_integer() else value)
+    float,
+    AllowInfNan(allow_inf_nan=False),
+    AfterValidator(_without_empty_fraction),
+    PlainSerializer(_without_empty_fraction),
 ]
-"""A number that can have a fraction. A whole number is written without one."""
+"""A number that can have a fraction. A whole number stays an integer, also in reports."""
 
 _QUANTITY_FIX: Final = 'use a number with an optional unit and no space, such as "16", "500m" or "32Gi"'
 _QUANTITY: Final = "^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$"

@@ -1,6 +1,6 @@
 """`helm upgrade` from each earlier format, with every kind of stored state present."""
 
-from itertools import groupby
+from itertools import groupby, pairwise
 
 import pytest
 from installed.cluster import WEBHOOK
@@ -90,6 +90,14 @@ def test_upgrade_keeps_all_stored_state_and_causes_no_power_command(cluster, sub
             (kwh, hours), (kwh_before, hours_before) = energy(lab.after[name]), energy(report)
             assert kwh >= kwh_before, name
             assert hours >= hours_before, name
+    with subtests.test("each machine's history begins with its earlier energy and boots"):
+        histories = {obj["metadata"]["name"]: obj["spec"] for obj in cluster.objects("nodehistories")}
+        for name, report in lab.before.items():
+            seconds = sum(month["onSeconds"] for month in histories[name]["months"])
+            assert seconds >= energy(report)[1] * 3600 - 1, name
+            statuses = [status for status, _ in earlier[name]]
+            power_offs = sum(pair == ("Stopping", "Off") for pair in pairwise(statuses))
+            assert len(histories[name]["boots"]) >= max(power_offs, "On" in statuses), name
 
     for name, error in states.check().items():
         with subtests.test(name):
