@@ -1,5 +1,6 @@
 """Begins a history with the boots that the slot's status still lists, for example after an upgrade."""
 
+from datetime import timedelta
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
@@ -14,6 +15,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.history.sighting import Sighting
 
 _ON: Final = frozenset({DisplayStatus.STARTING, DisplayStatus.ON, DisplayStatus.STOPPING})
+_STATUS_LEAD: Final = timedelta(minutes=15)
+"""The status can be `Starting` for this long before the startup is sent."""
 _ENDINGS: Final[dict[str | None, Ending]] = {
     **dict.fromkeys(
         (Reason.IDLE, Reason.EXPIRED, Reason.UNCLAIMED, Reason.SCHEDULE_ENDED, Reason.NODE_DELETED),
@@ -37,9 +40,9 @@ def first_history(slot: Node, sighting: Sighting) -> History:
         elif start and change.to in {DisplayStatus.OFF, DisplayStatus.RECLAIMED}:
             rows.append(_describe(slot, start, change.at))
             start = None
-    if start and sighting.was_found_running:
-        rows.append(BootRow(start=start))
     latest = sighting.boot.start if sighting.boot else sighting.at
+    if start and (sighting.was_found_running or sighting.boot is None or start < latest - _STATUS_LEAD):
+        rows.append(BootRow(start=start, ending=Ending.UNKNOWN))  # The sighting continues or ends it.
     gaps = [
         Gap(start=change.at, until=following and following.at, cause=GapCause.RECLAIMED)
         for change, following in pairwise([*changes, None])

@@ -90,6 +90,7 @@ def test_figures_and_timeline_leave_out_an_outage_while_it_lasts_and_afterwards(
 
 
 @pytest.mark.exhaustive
+@pytest.mark.timeout(600)
 def test_machine_that_does_not_sleep_is_reported_once_even_across_restarts(cluster):
     cluster.apply_group(wakeOnDemand={"idleTimeout": "10m"}, template={"capacity": {"cpu": "4", "memory": "8Gi"}})
     cluster.add_machine(boot_seconds=5)

@@ -14,7 +14,7 @@ from virtual.people import wait_for_power
 from homelab_api.v2alpha1 import Node
 from homelab_api.v2alpha1.history import RETENTION
 
-pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
+pytestmark = [pytest.mark.faults, pytest.mark.exhaustive, pytest.mark.timeout(3600)]
 
 NAS = "nas"
 WATTS = {"watts": {"idle": 45, "standby": 1.5}}

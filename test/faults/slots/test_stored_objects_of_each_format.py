@@ -2,7 +2,7 @@
 
 import contextlib
 import json
-from datetime import datetime
+from datetime import datetime, timedelta
 from pathlib import Path
 
 import pytest
@@ -10,10 +10,12 @@ import pytest
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
+from homelab_api.v2alpha1.history import History
 from homelab_autoscaler.controllers import conversion
 from homelab_autoscaler.formats.conversions import convert_group, convert_machine
 from homelab_autoscaler.formats.stored import StoredMachine, annotations_of
 from homelab_autoscaler.formats.version import FORMAT, is_current
+from homelab_autoscaler.history.update import current_history
 from homelab_autoscaler.runtime import ForbiddenError
 from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.boot.record import Origin
@@ -25,6 +27,7 @@ from homelab_autoscaler.slot.requests import Mode, StoredRequests, current_mode
 from homelab_autoscaler.slot.serial_boots import SerialBoots
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 from homelab_autoscaler.slot.unreadable import why_unreadable
+from homelab_autoscaler.views.energy import EnergyPeriod, slot_energy
 from kube_sandbox.apiserver.store import Key
 
 STORED = Path(__file__).parents[2] / "upgrade" / "stored"
@@ -90,6 +93,19 @@ def test_histories_and_specs_are_intact(recording):
         assert len(after.recent_transitions) == len(before["recentTransitions"])
         assert recording.new[name].slot["status"].get("energy") == before.get("energy")
         assert recording.new[name].slot["spec"] == old.slot["spec"]
+
+
+def test_first_history_has_all_energy_and_each_boot_of_the_status(recording):
+    lag = timedelta(seconds=2)
+    for name in recording.new:
+        slot = recording.slot(name)
+        history = current_history(History(), slot, None, recording.now)
+        usage = slot_energy(slot, None, recording.now).periods[EnergyPeriod.MONTH]
+        assert sum(month.on_seconds for month in history.months) == round((usage.on_hours or 0) * 3600), name
+        assert sum(month.joules for month in history.months) == pytest.approx((usage.kwh or 0) * 3.6e6, abs=1), name
+        for change in slot.status.display_status_history:
+            is_in_boot = any(row.start - lag <= change.at <= (row.until or change.at) + lag for row in history.boots)
+            assert is_in_boot or change.to != "On", (name, change)
 
 
 def test_each_mode_keeps_its_end(recording):
