@@ -15,8 +15,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.history.sighting import Sighting
 
 _ON: Final = frozenset({DisplayStatus.STARTING, DisplayStatus.ON, DisplayStatus.STOPPING})
-_STATUS_LEAD: Final = timedelta(minutes=15)
-"""The status can be `Starting` for this long before the startup is sent."""
+_STATUS_LEAD: Final = timedelta(seconds=2)
+"""The status can show a boot this long before its record does."""
 _ENDINGS: Final[dict[str | None, Ending]] = {
     **dict.fromkeys(
         (Reason.IDLE, Reason.EXPIRED, Reason.UNCLAIMED, Reason.SCHEDULE_ENDED, Reason.NODE_DELETED),
@@ -41,7 +41,8 @@ def first_history(slot: Node, sighting: Sighting) -> History:
             rows.append(_describe(slot, start, change.at))
             start = None
     latest = sighting.boot.start if sighting.boot else sighting.at
-    if start and (sighting.was_found_running or sighting.boot is None or start < latest - _STATUS_LEAD):
+    earlier = (change for change in changes if start and start <= change.at < latest - _STATUS_LEAD)
+    if start and (sighting.was_found_running or any(change.to is DisplayStatus.ON for change in earlier)):
         rows.append(BootRow(start=start, ending=Ending.UNKNOWN))  # The sighting continues or ends it.
     gaps = [
         Gap(start=change.at, until=following and following.at, cause=GapCause.RECLAIMED)
