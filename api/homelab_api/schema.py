@@ -306,7 +306,7 @@ Number = Annotated[
     float,
     AllowInfNan(allow_inf_nan=False),
     AfterValidator(_without_empty_fraction),
-    PlainSerializer(_without_empty_fraction),
+    PlainSerializer(_without_empty_fraction, return_type=int | float),
 ]
 """A number that can have a fraction. A whole number stays an integer, also in reports."""
 

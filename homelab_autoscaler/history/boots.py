@@ -48,8 +48,9 @@ def _record_latest(rows: Sequence[BootRow], boot: BootRow, sighting: Sighting, g
 def _is_same_boot(row: BootRow, boot: BootRow, sighting: Sighting) -> bool:
     if row.ending is Ending.BOOT_FAILED or row.start > boot.start:
         return False
-    if row.start == boot.start or not sighting.was_found_running:
-        return row.start == boot.start
+    is_match = boot.start in {row.start, row.start_in_slot}
+    if is_match or not sighting.was_found_running:
+        return is_match
     # The slot was replaced while its machine was on.
     return row.until is None or boot.start < row.until + (
         RESTART_WINDOW if row.ending is Ending.UNKNOWN else timedelta()
@@ -58,7 +59,7 @@ def _is_same_boot(row: BootRow, boot: BootRow, sighting: Sighting) -> bool:
 
 def _continued(row: BootRow, boot: BootRow, sighting: Sighting, gaps: Sequence[Gap]) -> BootRow:
     """Return the row with what the sighting shows. A row that has ended changes only if its machine responds again."""
-    if row.until and boot.until:
+    if row.until and (boot.until or row.start_in_slot):
         return row
     # A client's name can arrive after the boot has begun.
     is_replaced = not row.woken_by or row.woken_by.startswith(CONNECTION.description)

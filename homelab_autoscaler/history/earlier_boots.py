@@ -1,6 +1,5 @@
 """Begins a history with the boots that the slot's status still lists, for example after an upgrade."""
 
-from datetime import timedelta
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
@@ -15,8 +14,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.history.sighting import Sighting
 
 _ON: Final = frozenset({DisplayStatus.STARTING, DisplayStatus.ON, DisplayStatus.STOPPING})
-_STATUS_LEAD: Final = timedelta(seconds=2)
-"""The status can show a boot this long before its record does."""
 _ENDINGS: Final[dict[str | None, Ending]] = {
     **dict.fromkeys(
         (Reason.IDLE, Reason.EXPIRED, Reason.UNCLAIMED, Reason.SCHEDULE_ENDED, Reason.NODE_DELETED),
@@ -31,26 +28,32 @@ _ENDINGS: Final[dict[str | None, Ending]] = {
 
 
 def first_history(slot: Node, sighting: Sighting) -> History:
-    """Return the boots and reclaims before the sighting's boot. The status does not say what kept the machine on."""
+    """Return the boots and reclaims up to the sighting's boot. The status does not say what kept the machine on."""
     changes = sorted(slot.status.display_status_history, key=lambda change: change.at)
     rows, start = [], None
     for change in changes:
         if change.to in _ON:
             start = start or change.at
-        elif start and change.to in {DisplayStatus.OFF, DisplayStatus.RECLAIMED}:
+        elif start and change.to is DisplayStatus.OFF:
             rows.append(_describe(slot, start, change.at))
             start = None
-    latest = sighting.boot.start if sighting.boot else sighting.at
-    earlier = (change for change in changes if start and start <= change.at < latest - _STATUS_LEAD)
-    if start and (sighting.was_found_running or any(change.to is DisplayStatus.ON for change in earlier)):
-        rows.append(BootRow(start=start, ending=Ending.UNKNOWN))  # The sighting continues or ends it.
+    if start:
+        rows.append(BootRow(start=start))
     gaps = [
         Gap(start=change.at, until=following and following.at, cause=GapCause.RECLAIMED)
         for change, following in pairwise([*changes, None])
         if change and change.to is DisplayStatus.RECLAIMED
     ]
-    boots = [row for row in rows if (row.until or row.start) <= latest]
+    boots = _linked(rows, sighting.boot.start) if sighting.boot else rows
     return History(since=min([sighting.at, *(change.at for change in changes)]), boots=boots, gaps=gaps)
+
+
+def _linked(rows: list[BootRow], latest: datetime) -> list[BootRow]:
+    """Return the rows up to the boot that the slot's record has begun at `latest`, and mark that boot's row."""
+    earlier = [row for row in rows if row.start <= latest]
+    if earlier and (earlier[-1].until is None or latest < earlier[-1].until):
+        earlier[-1] = earlier[-1].model_copy(update={"start_in_slot": latest})
+    return earlier
 
 
 def _describe(slot: Node, start: datetime, until: datetime) -> BootRow:

@@ -1,6 +1,7 @@
 """What one version of a slot shows about its machine. A history is the result of all sightings, in order."""
 
 from dataclasses import dataclass, field
+from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import sanitize_message
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
 
 OUTSIDE: Final = "its power button, another device or itself"
 """Who has woken a machine without a request. The operator cannot tell these apart."""
+_MAX_SHUTDOWN_TIME: Final = timedelta(minutes=10)
 _RESPONDING: Final = frozenset({State.UP, State.STOPPING, State.NO_KUBELET})
 
 
@@ -85,6 +87,8 @@ def _latest_boot(record: Boot, woken_by: str, now: datetime) -> BootRow | None:
     if record.state in _RESPONDING:
         return BootRow(start=start, woken_by=woken_by, ending=ending)
     until = record.silent_since or command.at or record.device_at or now
+    if command.succeeded and command.at and until > command.at + _MAX_SHUTDOWN_TIME:
+        until = command.at  # The operator has noticed the power-off only later, for example after its own outage.
     ending = ending or (Ending.UNKNOWN if command.may_take_effect else Ending.SILENT)
     return BootRow(start=start, until=max(start, until), woken_by=woken_by, ending=ending)
 

@@ -77,7 +77,7 @@ def test_edited_example_can_be_powered_on_afterwards_and_its_addresses_receive_n
         udp.bind((host, 0))
         changes = {
             "192.0.2.51": host,
-            "port: 22": f"port: {port}",
+            "port: 445": f"port: {port}",
             "user: autoscaler": f"user: autoscaler\n        port: {port}",
             "secretName: storage-activity-check": f"secretName: storage-activity-check\n      port: {port}",
             '02:51"': f'02:51", broadcast: {host}, port: {udp.getsockname()[1]}',

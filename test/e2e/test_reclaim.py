@@ -41,7 +41,7 @@ def test_cluster_api_machine_is_reclaimed_through_node_annotation(bare_sandbox):
     lab.kubectl(
         "patch", "scheduledmachine", "web", "--subresource=status", "--type=merge", "-p", json.dumps(node_ref_patch)
     )
-    assert "web reclaimed" in lab.cli("reclaim", "sm/web", "-y", "-r", "a visit").stdout
+    assert "the reclaim of web is stored" in lab.cli("reclaim", "sm/web", "-y", "-r", "a visit").stdout
     annotations = lab.get("node", "web-1")["metadata"]["annotations"]
     assert annotations["5spot.finos.org/reclaim-requested"] == "true"
     assert annotations["5spot.finos.org/reclaim-reason"] == "a visit"

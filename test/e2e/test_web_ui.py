@@ -51,6 +51,6 @@ def test_leader_and_standby_on_one_host_both_show_startup(bare_sandbox, wait_unt
     assert "NodeClaim" in {event["kind"] for event in machine["events"]}
     page = read_url(f"{leader}/dashboard/machines/default/rack-1")
     assert "10m ago" in page
-    assert "recorded by this replica since" in page
+    assert re.search(r"Recent events<.*?>since <time", page, re.DOTALL)
     assert "not the leader" not in page
     lab.assert_healthy()

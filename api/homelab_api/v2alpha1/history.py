@@ -79,6 +79,8 @@ class BootRow(KubeModel):
     """When the startup was sent, or else when the operator first saw the machine running."""
     until: Time | None = None
     """When the machine went off. Absent while it is on."""
+    start_in_slot: Time | None = None
+    """The start according to the slot's record, if an upgrade has converted that record with a later one."""
     woken_by: _Text = ""
     """Who or what woke the machine, for example `a schedule`. Empty if that is unknown."""
     stretches: Annotated[list[Stretch], ListType("atomic"), Bounds(max_items=MAX_STRETCHES)] = Field(

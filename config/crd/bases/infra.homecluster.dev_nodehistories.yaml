@@ -61,6 +61,12 @@ spec:
                       type: string
                       format: date-time
                       maxLength: 64
+                    startInSlot:
+                      description: The start according to the slot's record, if an upgrade has converted that record
+                        with a later one.
+                      type: string
+                      format: date-time
+                      maxLength: 64
                     wokenBy:
                       description: Who or what woke the machine, for example `a schedule`. Empty if that is unknown.
                       type: string

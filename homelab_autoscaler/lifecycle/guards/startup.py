@@ -40,6 +40,8 @@ def already_running(inputs: GuardInput) -> Delay | None:
             "on. The operator waits until the kubelet has been gone for one boot window. Check `kubectl describe node "
             f"{snapshot.node_name}`, or restart the kubelet."
         )
+        if snapshot.slot.spec.probe:
+            message = "the machine is running, but its readiness probe fails. Fix the service or spec.probe.readiness"
         return Delay("NodeNotReady", message, pause.until if pause else None)
     return None
 

@@ -179,7 +179,7 @@ def test_auto_keeps_the_pods_of_a_machine_that_was_claimed_beyond_max_size(clust
     add_autoscaled_machine(cluster)
     cluster.apply_group(maxSize=0)
     cluster.create_pod("backup")
-    assert "unless it runs pods" in cli("auto", "m")
+    assert "keeps it on if it runs pods" in cli("auto", "m")
     assert_left_to_autoscaler(cluster)
 
 
@@ -190,7 +190,7 @@ def test_auto_waits_for_an_unusable_node_until_it_recovers_or_its_pods_end(clust
     cluster.create_pod("backup")
     cluster.simulated_machine("m").kubelet.agent.set_ready(ready=False)
     cluster.run(15)
-    assert "unless it runs pods" in cli("auto", "m")
+    assert "keeps it on if it runs pods" in cli("auto", "m")
     cluster.run(60)
     assert not cluster.get(Pod, "backup").deleting
     if recovers:

@@ -126,7 +126,7 @@ STATES = {
     "off again": (
         CHECKED,
         [ON, "auto m --wait"],
-        ["will be powered off when it is not in use", "output: .* m is off"],
+        ["not powered off yet: the machine has just booted", "output: .* m is off"],
     ),
     "readiness fails": (
         CHECKED,

@@ -149,7 +149,7 @@ TOTALS = dict.fromkeys(
 )
 HISTORY = {
     "since": TIMESTAMP,
-    "boots": [PERIOD | {"wokenBy": "a schedule", "stretches": [STRETCH], "ending": "Off"}],
+    "boots": [PERIOD | {"startInSlot": TIMESTAMP, "wokenBy": "a schedule", "stretches": [STRETCH], "ending": "Off"}],
     "gaps": [PERIOD | {"cause": "OperatorDown"}],
     "months": [{"month": "2026-03", "currency": "EUR", "costMicros": 1, "savedCostMicros": 2, **TOTALS}],
     "checkpoint": {

@@ -157,7 +157,11 @@ def test_commands_of_a_use_case_replace_every_sample_with_a_new_machine(lab, pag
             nodes = {word: lab.machine(word.lower()) for word in command if word.startswith("NODE")}
             machines = list(nodes.values()) or command[:1]
             words = [(nodes | {"ADDRESS": "{}:{}".format(*service.getsockname())}).get(word, word) for word in command]
-            flags = ["--power=plug", "--set=plug.kind=shelly", "--set=plug.cutRunning=true"]
+            flags = [
+                *(f"--power={name}:plug" for name in machines),
+                "--set=plug.kind=shelly",
+                "--set=plug.cutRunning=true",
+            ]
             lab.init(*words, *flags, *(f"--set={name}:plug.address={name}.invalid" for name in machines), NO_CHECK)
             added += machines
 

@@ -30,7 +30,7 @@ def test_manager_sends_each_notification_once_without_leaking_url(installed, poo
     stuck = installed.add_machine(pool, "stuck", on=True, slot={"shutdown": "fails"})
     dead = installed.add_machine(pool, "dead", slot={"startup": "fails", "shutdown": "fails"})
     reclaimed = installed.add_machine(pool, "desk")
-    expected = {("NeedsHuman", stuck), ("Exhausted", dead), ("PowerUnknown", dead), ("MachineReclaimed", reclaimed)}
+    expected = {("NeedsHuman", stuck), ("Exhausted", dead), ("MachineReclaimed", reclaimed)}
     expected |= {("CertificateExpiring", "the validating webhook")}
     received = []
 

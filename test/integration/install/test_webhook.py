@@ -143,4 +143,4 @@ def test_invalid_schedule_provider_is_rejected_with_field_value_and_fix(user_cli
     fields = {"threshold": "0,5", "hysteresis": "-1", "interval": "5ms"}
     message = rejection(PrometheusSpotSchedule, query="up", activeWhen="Above", **fields)
     for field, value in fields.items():
-        assert re.search(f'spec.{field}: [^.]*"{value}" [a-z ]+: (use|remove)', message), message
+        assert re.search(f'spec.{field}: Invalid value: "{value}":[^"]*("{value}")?[^"]* use ', message), message

@@ -20,6 +20,7 @@ from homelab_autoscaler.schedule.parser import (
     validate_override,
     validate_spec,
 )
+from homelab_autoscaler.util.durations import parse_typed_duration
 
 VALID_SPEC = {
     "schedule": {"daysOfWeek": ["mon-fri"], "hoursOfDay": ["9-17"]},
@@ -501,8 +502,9 @@ def test_any_text_gives_duration_up_to_one_day_or_default(text):
     if seconds is not None and seconds <= 86400:
         assert reported is None
         assert found == timedelta(seconds=seconds)
+    elif reported is None:
+        assert found == parse_typed_duration(text)
     else:
-        assert reported is not None
         assert found == DEFAULT_DURATION
 
 

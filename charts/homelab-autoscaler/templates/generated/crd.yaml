@@ -1454,6 +1454,11 @@ spec:
                         format: date-time
                         maxLength: 64
                         type: string
+                      startInSlot:
+                        description: 'The start according to the slot''s record, if an upgrade has converted that record with a later one.'
+                        format: date-time
+                        maxLength: 64
+                        type: string
                       stretches:
                         description: 'What kept the machine on, oldest first. Nothing is known about the time before the first stretch.'
                         items:
