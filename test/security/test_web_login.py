@@ -125,7 +125,11 @@ def test_each_role_gets_what_the_command_says_and_a_reason_for_the_other_control
         phone.get_by_role("button", name="1 hour").tap()
         expect(phone.locator("h1 .status")).to_have_text("On")
         expect(phone.locator("#requests")).to_contain_text("a user (phone)")
+        phone.locator("#timeline .day > summary").first.tap()
+        expect(phone.locator("#timeline .boot > summary").first).to_contain_text("Woken by a user (phone)")
         assert "serviceaccount" not in phone.locator("body").text_content()
+        phone.get_by_role("link", name="Savings by month").first.tap()
+        expect(phone.locator("h1")).to_have_text("Savings by month")
 
         spec = {"nodeName": pool.slot(machine).spec.kubernetes_node_name, "containers": [{"name": "a", "image": "a"}]}
         cluster.plane.client.create("/api/v1/namespaces/default/pods", {"metadata": {"name": "render"}, "spec": spec})

@@ -228,11 +228,11 @@ def press(browser, kind, url):
 @pytest.mark.parametrize(
     ("state", "offered"),
     [
-        ("auto", {"operator": "on auto", "owner": "reclaim", "admin": "on off auto"}),
-        ("on", {"operator": "on auto", "owner": "reclaim", "admin": "on off auto"}),
+        ("auto", {"operator": "on auto wake", "owner": "reclaim", "admin": "on off auto wake"}),
+        ("on", {"operator": "on auto wake", "owner": "reclaim", "admin": "on off auto wake"}),
         ("off", {"operator": "", "owner": "reclaim", "admin": "on off auto"}),
-        ("closed", {"operator": "on auto", "owner": "reclaim", "admin": "on off auto extend"}),
-        ("extended", {"operator": "on auto", "owner": "reclaim", "admin": "on off auto extend skip follow"}),
+        ("closed", {"operator": "on auto wake", "owner": "reclaim", "admin": "on off auto wake extend"}),
+        ("extended", {"operator": "on auto wake", "owner": "reclaim", "admin": "on off auto wake extend skip follow"}),
         ("reclaimed", {"operator": "auto", "owner": "return", "admin": "off auto"}),
     ],
 )
