@@ -251,7 +251,7 @@ class Outlook:
             return Forecast(problem, is_blocked=True, removes_pods=has_pods)
         if snapshot.is_reclaimed and not snapshot.is_returning:
             return Forecast(f"{name} is reclaimed, so it stays as it is until it is returned", is_blocked=True)
-        is_silent = snapshot.boot.is_silent
+        is_silent = snapshot.boot.is_silent and not snapshot.is_running  # The record follows a moment after the node.
         if _is_off(snapshot) and not (is_silent and snapshot.is_forced):
             return Forecast(f"{name} stays off")
         if hindrances := shutdown_hindrances(self.snapshot, replace(snapshot, reclaim=None), _SETTINGS):

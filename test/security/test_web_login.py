@@ -130,6 +130,7 @@ def test_each_role_gets_what_the_command_says_and_a_reason_for_the_other_control
         assert "serviceaccount" not in phone.locator("body").text_content()
         phone.get_by_role("link", name="Savings by month").first.tap()
         expect(phone.locator("h1")).to_have_text("Savings by month")
+        phone.go_back()
 
         spec = {"nodeName": pool.slot(machine).spec.kubernetes_node_name, "containers": [{"name": "a", "image": "a"}]}
         cluster.plane.client.create("/api/v1/namespaces/default/pods", {"metadata": {"name": "render"}, "spec": spec})

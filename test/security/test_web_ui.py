@@ -259,7 +259,11 @@ def test_each_role_is_shown_only_buttons_that_work(site, state, offered):
         assert list(menu_entries(browser, shown)) == expected.split(), role
         for action in expected.split():
             result = press(browser, *menu_entries(browser, new_machine())[action])
-            assert re.search(r"<b>(Done|Saved)\.</b>", result), (role, action)
+            assert re.search(r"<b>(Done|Saved)\.</b>", result), (
+                role,
+                action,
+                re.findall(r'id="(?:error|forecast)".*', result),
+            )
 
 
 def test_user_of_one_namespace_sees_and_changes_nothing_of_another(site):

@@ -226,3 +226,13 @@ def test_machine_stays_off_in_the_status_until_its_startup_may_follow_a_power_of
     assert cluster.commands() == ["on", "off"]
     assert "m is Off: it has just been powered off, so its startup waits until" in run_cli(cluster, "explain m")
     cluster.until("On", lambda: cluster.slot().status.display_status == "On")
+
+
+def test_node_that_is_ready_before_its_record_shows_it_is_not_called_silent(cluster):
+    cluster.add_machine(boot_seconds=20)
+    run_cli(cluster, "on m")
+    cluster.run(10)
+    cluster.kill_operator()  # Its Lease is still held.
+    cluster.run(30)
+    forecast = Outlook.read(cluster.client, cluster.clock, cluster.slot()).after_off()
+    assert ("does not respond" in forecast.text, forecast.removes_pods) == (False, True)

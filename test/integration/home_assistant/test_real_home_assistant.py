@@ -160,6 +160,8 @@ def test_machine_appears_boots_survives_restarts_and_is_removed(lab, broker, hom
     until({mode: "on", status: "On"})
     lab.pool.until("all entities are back", lambda: home.states().keys() == entities)
 
+    home.select("off", mode)  # It has an owner and no activity check, so auto would leave it on.
+    until({mode: "off", status: "Off"})
     home.select("auto", mode)
     until({mode: "auto", status: "Off"})
     claim = lab.claim_and_wait_until_ready()
