@@ -29,7 +29,9 @@ _ENDINGS: Final[dict[str | None, Ending]] = {
 
 def first_history(slot: Node, sighting: Sighting) -> History:
     """Return the boots and reclaims up to the sighting's boot. The status does not say what kept the machine on."""
-    changes = sorted(slot.status.display_status_history, key=lambda change: change.at)
+    # The slot can be newer than the sighting. The later sightings have those changes.
+    known = (change for change in slot.status.display_status_history if change.at.replace(microsecond=0) <= sighting.at)
+    changes = sorted(known, key=lambda change: change.at)
     rows, start = [], None
     for change in changes:
         if change.to in _ON:
@@ -37,7 +39,7 @@ def first_history(slot: Node, sighting: Sighting) -> History:
         elif start and change.to is DisplayStatus.OFF:
             rows.append(_describe(slot, start, change.at))
             start = None
-    if start:
+    if start and any(change.at >= start and change.to is DisplayStatus.ON for change in changes):
         rows.append(BootRow(start=start))
     gaps = [
         Gap(start=change.at, until=following and following.at, cause=GapCause.RECLAIMED)

@@ -57,7 +57,7 @@ def test_status_names_the_pods_and_the_schedule_that_off_blocks(cluster, cli, is
     assert "requested by a schedule (hours), pod lab/backup, but the machine is set to off" in cli("status")
     cluster.client.delete(Pod, "backup", NAMESPACE)
     cluster.run(5)
-    assert "requested by a schedule, but" in cli("status")
+    assert "requested by a schedule (hours), but" in cli("status")
     assert cluster.power() == "off"
 
 

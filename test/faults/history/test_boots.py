@@ -189,11 +189,12 @@ def test_first_history_has_the_boots_that_the_status_lists(cluster):
     assert_matches_ledger(cluster)
 
 
-def test_denied_history_delays_no_power_command_and_is_written_later(cluster):
-    add_node(cluster)
+@pytest.mark.parametrize("method", ["POST", "PATCH"])
+def test_denied_history_delays_no_power_command_and_is_written_later(cluster, method):
     denier = RequestDenier()
-    denier.deny(RequestPattern("PATCH", ".*/nodehistories/m"), RBAC_DENIAL)
+    denier.deny(RequestPattern(method, ".*/nodehistories(/m)?"), RBAC_DENIAL)
     cluster.intercept_requests(denier.respond)
+    add_node(cluster)
     cycle(cluster)
     cycle(cluster)
     assert (cluster.commands(), rows(cluster)) == (["on", "off"] * 2, [])
