@@ -15,6 +15,7 @@ from homelab_autoscaler.power.replies import MAX_REPLY_BYTES, describe_error
 if TYPE_CHECKING:
     from homelab_autoscaler.power.driver import DriverContext
 
+_CLOSE_POLLS: Final = 25
 _POLL_INTERVAL: Final = 0.005
 _BUFFER_SIZE: Final = 65536
 """Larger than a TLS record, so that no decrypted data stays buffered where `select` cannot see it."""
@@ -147,7 +148,10 @@ def unary_call(
         future = call.future(request, timeout=timeout, metadata=metadata)
         while not future.done():
             tunnel.forward(_POLL_INTERVAL)
-        tunnel.forward(timeout=0)  # Detects whether grpcio closed its end when the call failed.
+        # After a GOAWAY, grpcio closes its end a moment after it has failed the call.
+        for _ in range(_CLOSE_POLLS):
+            if future.code() is grpc.StatusCode.UNAVAILABLE and not tunnel.is_broken:
+                tunnel.forward(_POLL_INTERVAL)
         # grpcio also reports a lost connection as UNAVAILABLE. Callers must not mistake that for the server's answer.
         if future.code() is grpc.StatusCode.UNAVAILABLE and tunnel.is_broken:
             raise ConnectionLostError(has_responded=tunnel.has_responded)
