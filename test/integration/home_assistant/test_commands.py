@@ -5,12 +5,14 @@ from datetime import timedelta
 
 import pytest
 
+from homelab_api.core import Lease
 from homelab_api.v2alpha1 import Node, SlotPhase
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.modes import set_off, set_on
 from homelab_autoscaler.actions.reclaims import find_reclaim
 from homelab_autoscaler.home_assistant.commands import MAX_COMMAND_AGE, Command, CommandRunner
 from homelab_autoscaler.home_assistant.devices import Control, HomeAssistantDevice
+from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.requests import Auto, Mode, StoredRequests, current_mode
 from kube_sandbox.apiserver import Fault
@@ -89,6 +91,9 @@ def test_off_is_neither_set_nor_replaced_unless_it_is_offered(lab):
 
 
 def test_result_without_an_operator_begins_with_that_and_says_what_was_stored(lab):
+    # The operator of an earlier test counts as running for some seconds after it has stopped.
+    for lease in lab.pool.client.list(Lease, field_selector=f"metadata.name={LEADER_LEASE}").items:
+        lab.pool.client.delete(Lease, lease.name, lease.namespace)
     result = run(lab, lab.slot, Control.RECLAIM)
     assert result.startswith(f"Done (Reclaim): nothing happens to {lab.machine} now, because ")
     assert result.endswith(f"the reclaim of {lab.machine} is stored")
