@@ -10,7 +10,10 @@ from harness.cluster import HarnessCluster
 from harness.single_machine import SingleMachineHarness
 
 from homelab_api import names
+from homelab_api.core import Lease
+from homelab_api.meta import format_micro_time
 from homelab_api.v2alpha1 import Call, Node
+from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.power.activity import MAX_REASON_LENGTH
 from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.slot.boot import Boot
@@ -81,6 +84,10 @@ def test_long_name_of_a_client_fits_on_a_phone(lab, page):
     ready = {"type": "WakeOnConnectionReady", "status": "True", "reason": "Watching", "message": ""}
     status = {"conditions": [ready | {"lastTransitionTime": now.isoformat()}]}
     client.patch_status(slot, status)
+    # Without an operator, the page leaves out what wakes the machine.
+    held = {"holderIdentity": "manager", "leaseDurationSeconds": 3600, "renewTime": format_micro_time(now)}
+    client.create_json(Lease, {"metadata": {"name": LEADER_LEASE}, "spec": held}, namespace)
+    lab.pool.until("the page shows the operator", lambda: "data-badge" not in page.reload().text())
 
     page.locator(f'[id="row/{namespace}/nas"]').get_by_role("link").first.tap()
 
