@@ -32,7 +32,7 @@ from homelab_autoscaler.lifecycle.status.silence import POWER_BUTTON_HINT
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.boot.record import State
 from homelab_autoscaler.slot.requests import ENDED_SCRIPTS, Off, On
-from homelab_autoscaler.views.hindrances import Hindrance, shutdown_hindrances, startup_hindrances
+from homelab_autoscaler.views.blockers import Blocker, shutdown_blockers, startup_blockers
 from homelab_autoscaler.views.linked_snapshot import linked_snapshot, read_machine
 from homelab_autoscaler.views.operator import OperatorStatus, read_operator_status
 from homelab_autoscaler.views.snapshot import is_unreconciled
@@ -161,16 +161,16 @@ class Outlook:
         """Return what follows the end of a reclaim."""
         if problem := self.why_unattended:
             return Forecast(problem, is_blocked=True)
-        hindrances = startup_hindrances(replace(self.snapshot, reclaim=None), _SETTINGS, MANUAL)
-        if freeze := next((entry for entry in hindrances if entry.is_freeze), None):
+        blockers = startup_blockers(replace(self.snapshot, reclaim=None), _SETTINGS, MANUAL)
+        if freeze := next((entry for entry in blockers if entry.is_freeze), None):
             return Forecast(f"{self._name} is no longer reserved for its owner, but {freeze.message}", is_blocked=True)
         return Forecast(f"the operator manages the power of {self._name} again")
 
-    def find_obstacle(self, *, if_set_to_off: bool = False) -> Hindrance | None:
+    def find_obstacle(self, *, if_set_to_off: bool = False) -> Blocker | None:
         """Return what keeps the machine on after its last request has ended, apart from a freeze, or None."""
         snapshot = self._with_mode(off=Off(set_at=self.snapshot.now)) if if_set_to_off else self.snapshot
-        hindrances = shutdown_hindrances(self.snapshot, snapshot, _SETTINGS)
-        return next((entry for entry in hindrances if entry.is_obstacle and not entry.is_freeze), None)
+        blockers = shutdown_blockers(self.snapshot, snapshot, _SETTINGS)
+        return next((entry for entry in blockers if entry.is_obstacle and not entry.is_freeze), None)
 
     def describe_later_power_off(self) -> str:
         """Return the words after "it is" for the time when its last request ends, such as "drained and powered off"."""
@@ -220,9 +220,9 @@ class Outlook:
         if forecast.is_blocked or snapshot.keep_off:
             return forecast
         if _is_off(snapshot):
-            obstacles = [entry for entry in startup_hindrances(snapshot, _SETTINGS, MANUAL) if entry.is_obstacle]
+            obstacles = [entry for entry in startup_blockers(snapshot, _SETTINGS, MANUAL) if entry.is_obstacle]
             if obstacles:
-                return self._hindered(obstacles, "stays off, even if it is requested")
+                return self._describe_blockers(obstacles, "stays off, even if it is requested")
             return Forecast(f"{self._name} stays off until it is requested")
         is_autoscaled = snapshot.group is not None and snapshot.group.reports_connected_autoscaler
         if is_autoscaled and forecast.removes_pods:
@@ -237,11 +237,11 @@ class Outlook:
             snapshot = replace(snapshot, reclaim=None)
         if veto := find_veto(RequestInput(snapshot, _SETTINGS, OperatorState()), source):
             return Forecast(f"{name} is not powered on: {veto.message}", is_blocked=True)
-        hindrances = startup_hindrances(snapshot, _SETTINGS, source)
-        if self._is_up and not any(entry.is_obstacle for entry in hindrances):
+        blockers = startup_blockers(snapshot, _SETTINGS, source)
+        if self._is_up and not any(entry.is_obstacle for entry in blockers):
             return Forecast(f"{name} stays on")
-        if hindrances:
-            return self._hindered(hindrances, "stays as it is" if self._is_up else "is not powered on")
+        if blockers:
+            return self._describe_blockers(blockers, "stays as it is" if self._is_up else "is not powered on")
         is_uncertain = snapshot.slot.status.display_status is DisplayStatus.PROBLEM
         return Forecast(f"{name} will be powered on{', unless it is running' if is_uncertain else ''}")
 
@@ -254,9 +254,9 @@ class Outlook:
         is_silent = snapshot.boot.is_silent and not snapshot.is_running  # The record follows a moment after the node.
         if _is_off(snapshot) and not (is_silent and snapshot.is_forced):
             return Forecast(f"{name} stays off")
-        if hindrances := shutdown_hindrances(self.snapshot, replace(snapshot, reclaim=None), _SETTINGS):
-            forecast = self._hindered(hindrances, "is not powered off")
-            is_kept = any(entry.is_obstacle and not (entry.is_freeze or entry.drains) for entry in hindrances)
+        if blockers := shutdown_blockers(self.snapshot, replace(snapshot, reclaim=None), _SETTINGS):
+            forecast = self._describe_blockers(blockers, "is not powered off")
+            is_kept = any(entry.is_obstacle and not (entry.is_freeze or entry.drains) for entry in blockers)
             may_be_hung = is_silent and not (forecast.is_blocked or snapshot.is_forced)
             fix = f". If it is hung, run `homelab-autoscaler off {name} --force`" if may_be_hung else ""
             return forecast._replace(text=forecast.text + fix, removes_pods=has_pods and not is_kept)
@@ -264,10 +264,10 @@ class Outlook:
             return Forecast(f"{name} does not respond, so its shutdown is tried once. {POWER_BUTTON_HINT} afterwards")
         return Forecast(f"{name} will be {_describe_power_off(snapshot)}", removes_pods=has_pods)
 
-    def _hindered(self, hindrances: Sequence[Hindrance], effect: str) -> Forecast:
+    def _describe_blockers(self, blockers: Sequence[Blocker], effect: str) -> Forecast:
         """Name the obstacles, or else the waits. `effect` follows the machine's name."""
-        obstacles = [entry for entry in hindrances if entry.is_obstacle]
-        causes = ". Also, ".join(dict.fromkeys(entry.message for entry in obstacles or hindrances))
+        obstacles = [entry for entry in blockers if entry.is_obstacle]
+        causes = ". Also, ".join(dict.fromkeys(entry.message for entry in obstacles or blockers))
         if not obstacles:
             return Forecast(f"{self._name} {effect} yet: {causes}")
         if obstacles[0].is_freeze:

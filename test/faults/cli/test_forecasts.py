@@ -78,41 +78,41 @@ def assert_promises_nothing(output, cause):
     assert not PROMISE.search(output), output
 
 
-@pytest.mark.parametrize("hinder", [stop_operator, delete_lease, forbid_lease, freeze])
-def test_no_power_on_is_promised(cluster, hinder):
+@pytest.mark.parametrize("block", [stop_operator, delete_lease, forbid_lease, freeze])
+def test_no_power_on_is_promised(cluster, block):
     cluster.add_machine()
     cluster.apply_schedule(schedule=EVENING)
     cluster.run(3)
-    cause = hinder(cluster)
+    cause = block(cluster)
     for command in ("wake m", "schedule m --extend 30m", "schedule m", "auto m", "on m --for 10m", "explain m"):
         assert_promises_nothing(run_cli(cluster, command), cause)
     run_cli(cluster, "auto m")
     assert_promises_nothing(home_assistant_mode(cluster, "on"), cause)
     cluster.run(20)
-    assert cluster.commands() == (["on"] if hinder is forbid_lease else [])
+    assert cluster.commands() == (["on"] if block is forbid_lease else [])
 
 
-@pytest.mark.parametrize("hinder", [stop_operator, freeze])
-def test_no_power_off_and_no_time_for_it_is_promised(cluster, hinder):
+@pytest.mark.parametrize("block", [stop_operator, freeze])
+def test_no_power_off_and_no_time_for_it_is_promised(cluster, block):
     cluster.apply_group(wakeOnDemand={})
     boot(cluster)
     cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
     cluster.run(3)
-    cause = hinder(cluster)
+    cause = block(cluster)
     for command in ("auto m", "schedule m --skip", "off m", "off m --force --timeout 3s", "explain m"):
         assert_promises_nothing(run_cli(cluster, command), cause)
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.parametrize("hinder", [stop_operator, freeze])
-def test_idle_timeout_is_not_shown_if_it_has_no_effect(cluster, hinder):
+@pytest.mark.parametrize("block", [stop_operator, freeze])
+def test_idle_timeout_is_not_shown_if_it_has_no_effect(cluster, block):
     cluster.apply_group(wakeOnDemand={})
     cluster.add_machine(boot_seconds=3, slot={"nodeCapacity": CAPACITY})
     create_pending_pod(cluster.client, "work")
     cluster.run(30)
     cluster.client.delete(Pod, "work", NAMESPACE)
     cluster.until("idle", lambda: "idle timeout ends" in run_cli(cluster, "explain m"), 300, step=30)
-    cause = hinder(cluster)
+    cause = block(cluster)
     assert_promises_nothing(run_cli(cluster, "explain m"), cause)
     assert json.loads(run_cli(cluster, "status -o json"))["machines"][0]["idle"] is None
 

@@ -32,7 +32,7 @@ _DRAINS: Final = frozenset({LEFT_DRAINED, RECLAIMED})
 _FINAL: Final = _DRAINS | {UNTOUCHED, FROZEN}
 
 
-class Hindrance(NamedTuple):
+class Blocker(NamedTuple):
     """Why a startup or a shutdown does not proceed.
 
     Attributes:
@@ -50,16 +50,16 @@ class Hindrance(NamedTuple):
     drains: bool = False
 
 
-def startup_hindrances(snapshot: SlotSnapshot, settings: Settings, source: Source) -> list[Hindrance]:
-    """Return what would hinder a startup if the source requested the machine now."""
+def startup_blockers(snapshot: SlotSnapshot, settings: Settings, source: Source) -> list[Blocker]:
+    """Return what would block a startup if the source requested the machine now."""
     # A claim that has ended does not serve the new request.
     requested = replace(snapshot, claims=tuple(filter(None, [snapshot.live_claim])))
     evaluated = _evaluate(Operation.START_NODE, requested, settings, [MachineRequest(source)])
     return _with_reported(snapshot, [it for it in snapshot.slot.status.obstacles if it.blocks_power_on], evaluated)
 
 
-def shutdown_hindrances(current: SlotSnapshot, changed: SlotSnapshot, settings: Settings) -> list[Hindrance]:
-    """Return what would hinder a shutdown if nothing requested the machine. `changed` is `current` after an action."""
+def shutdown_blockers(current: SlotSnapshot, changed: SlotSnapshot, settings: Settings) -> list[Blocker]:
+    """Return what would block a shutdown if nothing requested the machine. `changed` is `current` after an action."""
     evaluated = _evaluate(Operation.SHUTDOWN_NODE, changed, settings, [])
     found = _with_reported(current, current.slot.status.obstacles, evaluated)
     delays = current.slot.status.power_off_delays
@@ -69,30 +69,30 @@ def shutdown_hindrances(current: SlotSnapshot, changed: SlotSnapshot, settings: 
     inputs = GuardInput(Operation.SHUTDOWN_NODE, current, settings, OperatorState(), "")
     known = {delay.reason for _, delay in all_objections(inputs)} | {entry.reason for entry in found}
     others = (delay for delay in delays if delay.reason not in known)
-    return found + [Hindrance(delay.reason, delay.message.rstrip("."), is_obstacle=False) for delay in others]
+    return found + [Blocker(delay.reason, delay.message.rstrip("."), is_obstacle=False) for delay in others]
 
 
 def _evaluate(
     operation: Operation, snapshot: SlotSnapshot, settings: Settings, requests: list[MachineRequest]
-) -> Iterator[Hindrance]:
+) -> Iterator[Blocker]:
     operator = OperatorState()
     operator.sources = (SourceRow(lambda _: requests),)
     inputs = GuardInput(operation, replace(snapshot), settings, operator, "")  # A snapshot caches its requests.
     for result, delay in all_objections(inputs, lambda guard: not guard.is_internal):
         has_no_end = delay.until is None and result is not PAUSED
         message = delay.message.rstrip(".")
-        yield Hindrance(delay.reason, message, result in _FINAL or has_no_end, result is FROZEN, result in _DRAINS)
+        yield Blocker(delay.reason, message, result in _FINAL or has_no_end, result is FROZEN, result in _DRAINS)
 
 
 def _with_reported(
-    snapshot: SlotSnapshot, obstacles: list[PowerObstacle], evaluated: Iterator[Hindrance]
-) -> list[Hindrance]:
+    snapshot: SlotSnapshot, obstacles: list[PowerObstacle], evaluated: Iterator[Blocker]
+) -> list[Blocker]:
     """Put the obstacles that the operator has reported first. They replace those with the same reason."""
     invalid = find_condition(snapshot.slot.status.conditions, SlotCondition.INVALID_SLOT)
     reported = {entry.reason: entry.message for entry in obstacles}
     if invalid is not None:
         reported[invalid.type] = invalid.message
     return [
-        *(Hindrance(reason, message.rstrip("."), is_obstacle=True) for reason, message in reported.items()),
+        *(Blocker(reason, message.rstrip("."), is_obstacle=True) for reason, message in reported.items()),
         *(entry for entry in evaluated if entry.reason not in reported),
     ]
