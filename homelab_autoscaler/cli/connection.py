@@ -170,6 +170,12 @@ def complete_schedules(ctx: typer.Context) -> list[str]:
     return _complete_names(ctx, ScheduledMachine)
 
 
+ReportedMachinesArgument = Annotated[
+    list[str] | None,
+    typer.Argument(
+        metavar="[MACHINE]...", help="Names of the machines.", show_default="all", autocompletion=complete_machines
+    ),
+]
 KubeconfigOption = Annotated[
     str | None,
     typer.Option(

@@ -17,7 +17,7 @@ from homelab_autoscaler.cli.connection import (
     ContextOption,
     KubeconfigOption,
     NamespaceOption,
-    complete_machines,
+    ReportedMachinesArgument,
     complete_pools,
     open_cluster,
 )
@@ -52,12 +52,7 @@ class EnergyBreakdown(StrEnum):
 
 
 def energy(
-    machines: Annotated[
-        list[str] | None,
-        typer.Argument(
-            metavar="[MACHINE]...", help="Names of the machines.", show_default="all", autocompletion=complete_machines
-        ),
-    ] = None,
+    machines: ReportedMachinesArgument = None,
     *,
     pools: Annotated[
         list[str] | None,

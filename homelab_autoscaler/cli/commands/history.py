@@ -12,7 +12,7 @@ from homelab_autoscaler.cli.connection import (
     ContextOption,
     KubeconfigOption,
     NamespaceOption,
-    complete_machines,
+    ReportedMachinesArgument,
     complete_pools,
     open_cluster,
 )
@@ -26,12 +26,7 @@ from homelab_autoscaler.views.boot_summary import boot_history
 
 
 def history(
-    machines: Annotated[
-        list[str] | None,
-        typer.Argument(
-            metavar="[MACHINE]...", help="Names of the machines.", show_default="all", autocompletion=complete_machines
-        ),
-    ] = None,
+    machines: ReportedMachinesArgument = None,
     *,
     pools: Annotated[
         list[str] | None,

@@ -3,10 +3,12 @@
 import pytest
 from virtual.cli import run_cli
 from virtual.cluster import NAMESPACE
+from virtual.devices import GPU, report_gpus
 from virtual.people import set_on, wait_for_status
 from virtual.views import doctor, machine_page
 
 from homelab_api.core import Pod
+from homelab_api.v2alpha1 import Node
 
 pytestmark = [pytest.mark.faults, pytest.mark.slow]
 
@@ -54,3 +56,27 @@ def test_every_view_shows_the_unknown_size_until_the_machine_has_run(cluster):
     assert [view for view in machine_views(cluster) if "size is unknown" in view] == []
     create_pod(cluster, {"amd.com/gpu": "1"})
     assert "m has no amd.com/gpu" in run_cli(cluster, "explain pod/app")
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("node_objects", ["Keep", "Delete"])
+@pytest.mark.parametrize("node", ["node-m", "node-renamed"])
+def test_machine_that_is_renamed_while_off_is_not_said_to_lack_its_gpu(cluster, node_objects, node):
+    cluster.apply_group(nodeObjects=node_objects)
+    set_on(cluster, "--for 1m")
+    wait_for_status(cluster, "On", 60)
+    report_gpus(cluster, "m", 1)
+    wait_for_status(cluster, "Off", 1200)
+    cluster.run(120)
+    cluster.client.delete(Node, "m", NAMESPACE)
+    cluster.until("the slot is gone", lambda: cluster.slot() is None, 60)
+    cluster.rename_node("m", node)
+    body = cluster.slot_body("m", kubernetesNodeName=node)
+    body["metadata"]["name"] = "renamed"
+    cluster.client.create_json(Node, body, NAMESPACE)
+    cluster.run(30)
+    create_pod(cluster, {GPU: "1"})
+    if (node_objects, node) == ("Keep", "node-m"):  # The Node object still shows the GPU.
+        assert cluster.commands() == ["on", "off", "on"]
+    else:
+        assert "renamed has an unknown size: power it on once" in run_cli(cluster, "explain pod/app")

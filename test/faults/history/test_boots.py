@@ -177,6 +177,26 @@ def test_history_outlasts_a_slot_that_is_created_again_while_its_machine_is_on(c
     assert_matches_ledger(cluster)
 
 
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(("seed", "off_for"), list(enumerate([0, 20, 300, 3600])))
+def test_slot_of_a_sleeping_nas_can_be_deleted_and_its_history_stays(cluster, seed, off_for):
+    watcher = VirtualWatcher(cluster)
+    cluster.shuffle(str(seed))
+    cluster.restart()
+    watcher.add_sleeping_machine()
+    watcher.connect(patience=120)
+    wait_for_status(cluster, "On", 120)
+    cluster.restart()
+    wait_for_status(cluster, "Off", 1200)
+    cluster.run(off_for)
+    cluster.client.delete(Node, "m", NAMESPACE)
+    cluster.until("the slot is gone", lambda: cluster.slot() is None, 60)
+    cluster.run(10)
+    assert [(gap.cause, gap.until) for gap in stored_history(cluster).gaps] == [("NotManaged", None)]
+    assert cluster.commands() == ["on", "off"]
+    assert_matches_ledger(cluster)
+
+
 def test_first_history_has_the_boots_that_the_status_lists(cluster):
     add_node(cluster)
     cycle(cluster, "off m")
