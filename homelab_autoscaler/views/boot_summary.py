@@ -36,7 +36,11 @@ _NOT_POWER_OFFS: Final = frozenset({Ending.RESTARTED, Ending.BOOT_FAILED, Ending
 _FREQUENT_SHARE: Final = 0.25
 _FREQUENT_COUNT: Final = 3
 """The idle timeout looks too short if doubling it avoids this many boots, and that share of the power-offs."""
-_TIMEOUT_MEANING: Final = "It is the time for which the machine stays on after a boot, or after its last pod."
+_TIMEOUT_MEANING: Final = "The machine stays on this long after it has started, and after its last pod has ended."
+_AFTER_ACTIVITY: Final = (
+    "After activity, the machine goes off as soon as two checks find it idle, whatever the idle timeout.\n"
+    "To keep it on through such pauses, give it a schedule for those hours."
+)
 _TIMEOUT_FIX: Final = "To change it, set spec.wakeOnDemand.idleTimeout of the pool."
 
 
@@ -229,10 +233,10 @@ def _count(number: int, noun: str) -> str:
 
 
 def _describe_early_wakes(early: int, after_activity: int, power_offs: int, timeout: timedelta) -> str:
-    text = f"Within {format_seconds(timeout.total_seconds())} after {early} of {_count(power_offs, 'power-off')}"
-    if after_activity:
-        text += f". {after_activity} of those followed activity. Then two idle checks end a boot, and not the timeout."
-    return text
+    text = f"after {early} of {_count(power_offs, 'power-off')}, within {format_seconds(timeout.total_seconds())}"
+    if not after_activity:
+        return text
+    return f"{text}\nBefore {after_activity} of these power-offs, activity had just ended.\n{_AFTER_ACTIVITY}"
 
 
 def _judge_timeout(avoidable: int, power_offs: int, timeout: timedelta, *, is_mostly_idle: bool) -> str:
@@ -241,7 +245,8 @@ def _judge_timeout(avoidable: int, power_offs: int, timeout: timedelta, *, is_mo
         return f"{current}. The machine has not gone off often enough to judge it."
     avoided = f"{avoidable} of {_count(power_offs, 'power-off')}"
     if avoidable >= max(_FREQUENT_COUNT, _FREQUENT_SHARE * power_offs):
-        return f"{current} looks too short: {doubled} would have avoided {avoided}. {_TIMEOUT_FIX}"
+        return f"{current} looks too short: raising it to {doubled} would have avoided {avoided}. {_TIMEOUT_FIX}"
     if is_mostly_idle:
         return f"{current} may be too long: the machine was idle for most of its time on. {_TIMEOUT_FIX}"
-    return f"{current} looks right: {doubled} would have avoided {f'only {avoided}' if avoidable else 'no power-off'}."
+    effect = f"would have avoided only {avoided}" if avoidable else "would not have avoided any power-off"
+    return f"{current} looks right: raising it to {doubled} {effect}."

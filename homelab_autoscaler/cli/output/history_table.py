@@ -38,7 +38,7 @@ def print_boots(name: str, report: BootHistory, *, verbose: bool) -> None:
     if report.summary.lines:
         _print_rows([(f"{line.title}:", line.text) for line in report.summary.lines])
     if not verbose and any(_has_earlier_causes(boot) for boot in report.boots):
-        typer.echo('\n* It had other causes too. Add --verbose, or for example --at "tuesday 3am".')
+        typer.echo("\n* Other causes kept it on earlier in this boot. To list them, add --verbose.")
 
 
 def print_time(name: str, report: BootHistory, at: datetime) -> None:

@@ -78,7 +78,7 @@ def test_history_prints_each_boot_and_gap_in_local_time_and_a_summary(run):
     ]
     assert f"Woken most by: {TV}: 2 of 2 boots" in lines
     assert f"Kept on longest by: {BACKUP}: 1h30m" in lines
-    assert "Woken again soon: Within 10m after 1 of 2 power-offs" in lines
+    assert "Woken again soon: after 1 of 2 power-offs, within 10m" in lines
     assert f"{DAY} 02:00 03:30 {BACKUP}" in run("history", "nas", "-v").lines
 
 

@@ -117,6 +117,7 @@ def test_idle_timeout_is_not_blamed_for_a_power_off_that_it_did_not_decide(stret
     summary = report.summary
     assert (summary.woken_again, summary.woken_again_after_idle, summary.idle_seconds) == (4, 0, 5 * idle_minutes * 60)
     assert "10m looks right" in lines_of(report)["Idle timeout"]
+    assert ("give it a schedule" in lines_of(report)["Woken again soon"]) == (idle_minutes == 5)
 
 
 def test_idle_timeout_may_be_too_long_if_the_machine_is_mostly_idle():
