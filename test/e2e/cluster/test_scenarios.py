@@ -1,5 +1,6 @@
 """End-to-end scenarios for an installation in any test environment, ordered to minimize waiting."""
 
+import json
 from datetime import UTC, datetime, timedelta
 
 import asyncssh
@@ -323,6 +324,7 @@ def test_operator_crash_during_startup_and_shutdown_repeats_no_command(pool, ins
     pool.define(machine)
     pool.define(other)
 
+    claimed_at = format_time(datetime.now(UTC).replace(microsecond=0))
     pool.create_claim(machine)
     cluster.until("the machine receives the power-on command", lambda: pool.commands(machine))
     installation.kill_manager()
@@ -334,6 +336,12 @@ def test_operator_crash_during_startup_and_shutdown_repeats_no_command(pool, ins
     pool.until_off(machine)
     assert pool.commands(machine) == ["on", "off"]
     installation.doctor()
+
+    def endings():
+        [history] = json.loads(installation.command("history", machine.name, IN_POOLS, "--output=json"))["machines"]
+        return [boot["ending"] for boot in history["boots"] if boot["start"] >= claimed_at]
+
+    cluster.until("the history has the boot once, with its end", lambda: endings() == ["NotRequested"])
 
 
 def test_power_loss_is_detected_and_claim_recovers_when_machine_returns(pool, installation, cluster, power, machines):
