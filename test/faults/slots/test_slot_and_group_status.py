@@ -313,6 +313,7 @@ WRITABLE_FIELDS = {
     ("infra.homecluster.dev", "nodes"): {"status", "metadata.finalizers", "metadata.annotations"},
     ("infra.homecluster.dev", "nodeclaims"): {"status", "metadata.finalizers", "spec.deadlineAt"},
     ("infra.homecluster.dev", "groups"): {"status", "metadata.finalizers", "metadata.annotations"},
+    ("infra.homecluster.dev", "nodehistories"): {"spec"},
     ("", "nodes"): {"spec.unschedulable", "spec.taints", "spec.providerID", "metadata.labels", "metadata.annotations"},
     ("batch", "jobs"): {
         "spec.suspend",
