@@ -58,8 +58,8 @@ def _is_same_boot(row: BootRow, boot: BootRow, sighting: Sighting) -> bool:
 
 
 def _continued(row: BootRow, boot: BootRow, sighting: Sighting, gaps: Sequence[Gap]) -> BootRow:
-    """Return the row with what the sighting shows. A row that has ended changes only if its machine responds again."""
-    if row.until and (boot.until or row.start_in_slot):
+    """Return the row with what the sighting shows. An end with a known ending changes only if the machine responds."""
+    if row.until and row.ending and (boot.until or row.start_in_slot):
         return row
     # A client's name can arrive after the boot has begun.
     is_replaced = not row.woken_by or row.woken_by.startswith(CONNECTION.description)

@@ -12,6 +12,7 @@ from homelab_autoscaler.energy.accounting import possibly_on_since
 from homelab_autoscaler.history.causes import Causes, describe_waker, find_causes
 from homelab_autoscaler.slot.boot import Boot
 from homelab_autoscaler.slot.boot.record import Origin, State
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -56,7 +57,7 @@ def sight(slot: Node | None, now: datetime) -> Sighting:
     was_found_running = _is_first_in_record(record) and not _was_shown_off(slot, record)
     is_outside = record.origin in {Origin.OUTSIDE, Origin.UNKNOWN}
     woken_by = "" if was_found_running else OUTSIDE if is_outside else describe_waker(slot)
-    boot = _latest_boot(record, sanitize_message(woken_by, MAX_TEXT_LENGTH), now)
+    boot = _latest_boot(slot, record, sanitize_message(woken_by, MAX_TEXT_LENGTH), now)
     return Sighting(
         at=now,
         boot=boot,
@@ -79,7 +80,7 @@ def _was_shown_off(slot: Node, record: Boot) -> bool:
     return bool(earlier) and earlier[-1].to is DisplayStatus.OFF
 
 
-def _latest_boot(record: Boot, woken_by: str, now: datetime) -> BootRow | None:
+def _latest_boot(slot: Node, record: Boot, woken_by: str, now: datetime) -> BootRow | None:
     start, command = record.began_at or record.since, record.command
     if start is None:
         return None
@@ -89,7 +90,9 @@ def _latest_boot(record: Boot, woken_by: str, now: datetime) -> BootRow | None:
     until = record.silent_since or command.at or record.device_at or now
     if command.succeeded and command.at and until > command.at + _MAX_SHUTDOWN_TIME:
         until = command.at  # The operator has noticed the power-off only later, for example after its own outage.
-    ending = ending or (Ending.UNKNOWN if command.may_take_effect else Ending.SILENT)
+    # A machine can be off before its shutdown Job reports the command. The ending is undecided until then.
+    if ending is None and not ShutdownProgress.read(slot).in_progress:
+        ending = Ending.UNKNOWN if command.may_take_effect else Ending.SILENT
     return BootRow(start=start, until=max(start, until), woken_by=woken_by, ending=ending)
 
 

@@ -88,7 +88,7 @@ class BootRow(KubeModel):
     )
     """What kept the machine on, oldest first. Nothing is known about the time before the first stretch."""
     ending: Annotated[Ending | None, ANY_STRING] = None
-    """How the boot has ended, for example `NotRequested`. A shutdown sets it before `until`."""
+    """How the boot has ended, for example `NotRequested`. A shutdown can set it before or after `until`."""
 
 
 class GapCause(StrEnum):

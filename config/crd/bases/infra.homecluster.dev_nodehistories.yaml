@@ -101,8 +101,8 @@ spec:
                       x-kubernetes-list-type: atomic
                       maxItems: 500
                     ending:
-                      description: How the boot has ended, for example `NotRequested`. A shutdown sets it before
-                        `until`.
+                      description: How the boot has ended, for example `NotRequested`. A shutdown can set it before
+                        or after `until`.
                       type: string
                       maxLength: 1024
                   required:

@@ -150,6 +150,43 @@ def test_end_while_the_operator_is_down_is_unknown(cluster):
     assert [(gap.cause, (gap.until - gap.start).total_seconds()) for gap in history.gaps] == [("OperatorDown", 1800)]
 
 
+@pytest.mark.parametrize("is_node", [True, pytest.param(False, marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.exhaustive) for seed in (1, 2))])
+@pytest.mark.parametrize(
+    ("job_seconds", "down_for"),
+    [(80, 0), *(pytest.param(*case, marks=pytest.mark.exhaustive) for case in [(1, 70), (1, 1800), (80, 70)])],
+)
+def test_power_off_is_the_operators_even_if_the_silence_is_seen_first(cluster, is_node, seed, job_seconds, down_for):
+    cluster.shuffle(str(seed))
+    cluster.restart()
+    (cluster.add_machine if is_node else cluster.add_standalone_machine)(boot_seconds=10)
+    cluster.set_power_script("off", "m", seconds=job_seconds)
+    cluster.run(120)
+    set_on(cluster)
+    run_cli(cluster, "auto m")
+    cluster.until("the power-off is sent", lambda: "off" in cluster.commands(), 900, step=0.2)
+    stay_down(cluster, down_for)
+    cluster.run(300)
+    history = stored_history(cluster)
+    assert [row.ending for row in history.boots] == ["NotRequested"]
+    if is_node or not history.gaps:
+        assert_matches_ledger(cluster)
+    else:  # Neither a heartbeat nor the expired Job shows the time.
+        assert abs(history.boots[0].until - history.gaps[0].until).total_seconds() <= NOTICE_SECONDS
+
+
+@pytest.mark.exhaustive
+def test_machine_that_hangs_before_a_forced_power_off_went_off_without_the_operator(cluster):
+    add_node(cluster)
+    set_on(cluster)
+    cluster.press_power_button()
+    cluster.run(120)
+    run_cli(cluster, "off m --force")
+    cluster.run(300)
+    assert cluster.commands()[-1] == "off"
+    assert [ending for *_, ending in rows(cluster)] == ["Silent"]
+
+
 def test_operator_that_restarts_every_few_seconds_records_each_boot_once(cluster):
     add_node(cluster)
     for command in ("on m", "auto m") * 2:

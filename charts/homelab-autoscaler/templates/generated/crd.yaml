@@ -1446,7 +1446,7 @@ spec:
                   items:
                     properties:
                       ending:
-                        description: 'How the boot has ended, for example `NotRequested`. A shutdown sets it before `until`.'
+                        description: 'How the boot has ended, for example `NotRequested`. A shutdown can set it before or after `until`.'
                         maxLength: 1024
                         type: string
                       from:
