@@ -64,12 +64,12 @@ def _continued(row: BootRow, boot: BootRow, sighting: Sighting, gaps: Sequence[G
     # A client's name can arrive after the boot has begun.
     is_replaced = not row.woken_by or row.woken_by.startswith(CONNECTION.description)
     woken_by = boot.woken_by if boot.woken_by and is_replaced else row.woken_by
-    row = row.model_copy(update={"woken_by": woken_by, "until": None, "ending": boot.ending})
+    row = row.model_copy(update={"woken_by": woken_by, "ending": boot.ending})
     if boot.until:
-        return _ended(row, boot.until, boot.ending, gaps)
+        return _ended(row, min(row.until or boot.until, boot.until), boot.ending, gaps)
     is_new = not row.stretches and sighting.at - (sighting.seen_since or sighting.at) <= _NOTICE_TIME
     start = row.start if is_new and row.start == boot.start else max(row.start, sighting.at)
-    return row.model_copy(update={"stretches": _with_stretch(row.stretches, start, sighting)})
+    return row.model_copy(update={"until": None, "stretches": _with_stretch(row.stretches, start, sighting)})
 
 
 def _with_stretch(stretches: Sequence[Stretch], start: datetime, sighting: Sighting) -> list[Stretch]:
@@ -83,7 +83,8 @@ def _with_stretch(stretches: Sequence[Stretch], start: datetime, sighting: Sight
 
 def _before_next_boot(row: BootRow, boot: BootRow, gaps: Sequence[Gap], *, has_startup: bool) -> BootRow:
     """Return the row that precedes a new boot. A short silence without a startup was a restart."""
-    until, ending = min(row.until or boot.start, boot.start), row.ending or Ending.SILENT
+    until = min(row.until or boot.start, boot.start)
+    ending = row.ending or (Ending.UNKNOWN if row.until else Ending.SILENT)
     if ending is Ending.SILENT and not has_startup and boot.start - until <= RESTART_WINDOW:
         ending = Ending.RESTARTED
     return _ended(row, until, ending, () if row.until else gaps)

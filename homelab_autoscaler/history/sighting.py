@@ -87,7 +87,8 @@ def _latest_boot(slot: Node, record: Boot, woken_by: str, now: datetime) -> Boot
     ending = Ending(command.cause) if command.may_take_effect and command.cause else None
     if record.state in _RESPONDING:
         return BootRow(start=start, woken_by=woken_by, ending=ending)
-    until = record.silent_since or command.at or record.device_at or now
+    # After its kubelet has gone silent, a machine can go on answering its activity check.
+    until = max(filter(None, [record.silent_since, record.checked_at, command.at]), default=record.device_at or now)
     if command.succeeded and command.at and until > command.at + _MAX_SHUTDOWN_TIME:
         until = command.at  # The operator has noticed the power-off only later, for example after its own outage.
     # A machine can be off before its shutdown Job reports the command. The ending is undecided until then.

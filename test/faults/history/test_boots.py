@@ -1,13 +1,14 @@
 """The history has one row for each boot, and agrees with the machine's ledger. See docs/design/history.md."""
 
 import pytest
+from virtual.activity import ACTIVITY_CHECK
 from virtual.cli import run_cli
 from virtual.cluster import NAMESPACE
 from virtual.connections import TV, VirtualWatcher
 from virtual.denials import RBAC_DENIAL, RequestDenier, RequestPattern
 from virtual.history import command_times, history_now, stay_down, stored_history
 from virtual.pending_pods import create_pending_pod
-from virtual.people import log_in, log_out, press_button, reboot, set_on, shut_down, wait_for_status
+from virtual.people import log_in, log_out, press_button, reboot, set_on, shut_down, wait_for_power, wait_for_status
 
 from homelab_api import names
 from homelab_api.core import Pod
@@ -185,6 +186,38 @@ def test_machine_that_hangs_before_a_forced_power_off_went_off_without_the_opera
     cluster.run(300)
     assert cluster.commands()[-1] == "off"
     assert [ending for *_, ending in rows(cluster)] == ["Silent"]
+
+
+@pytest.mark.exhaustive
+def test_boot_whose_shutdown_has_no_result_before_the_next_boot_is_not_called_a_restart(cluster):
+    add_node(cluster)
+    cluster.set_power_script("off", "m", seconds=200)
+    set_on(cluster)
+    run_cli(cluster, "auto m")
+    wait_for_power(cluster, "off", 900)
+    cluster.run(70)
+    press_button(cluster)
+    cluster.run(60)
+    first, second = stored_history(cluster).boots
+    assert (first.ending, second.woken_by) == ("Unknown", OUTSIDE)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("ending", ["NotRequested", "Silent"])
+def test_boot_lasts_while_a_node_without_a_kubelet_answers_its_check(cluster, ending):
+    add_node(cluster, slot={"activityCheck": ACTIVITY_CHECK})
+    set_on(cluster)
+    cluster.set_behaviour("m", kubelet_hung=True)
+    log_in(cluster)
+    run_cli(cluster, "auto m")
+    cluster.run(3600)
+    (shut_down if ending == "Silent" else log_out)(cluster)
+    wait_for_power(cluster, "off", 1200)
+    off_at = cluster.time.now()
+    cluster.run(900)
+    [row] = stored_history(cluster).boots
+    assert row.ending == ending
+    assert abs(row.until - off_at).total_seconds() <= cluster.settings.activity_interval + NOTICE_SECONDS
 
 
 def test_operator_that_restarts_every_few_seconds_records_each_boot_once(cluster):
