@@ -111,8 +111,8 @@ def _is_rejected(pod: PodSummary, claim: NodeClaim, view: ClusterView, settings:
     since, ready_at = pod.state.unschedulable_since, claim.status.ready_at
     if since is None or ready_at is None:
         return False
-    users = (other for other in view.pods_on(claim.status.node_name) if other.state.resource_claims and not other.ended)
-    if pod.state.resource_claims and any(users):
+    others = (other for other in view.pods_on(claim.status.node_name) if not other.ended)
+    if view.devices.is_used_by(pod) and any(map(view.devices.is_used_by, others)):
         return False  # It may only be waiting for the device that the other pod uses.
     # A later pod may only be waiting for its terminating predecessor, or may have arrived during the drain.
     until = claim.metadata.deletion_timestamp or now

@@ -94,7 +94,7 @@ class ClusterView:
     def devices(self) -> Devices:
         """The objects of Dynamic Resource Allocation."""
         claims, templates = self.all(ResourceClaimSummary), self.all(ClaimTemplateSummary)
-        return Devices(self.all(SliceSummary), self.all(DeviceClassSummary), claims, templates)
+        return Devices(self.all(SliceSummary), self.all(DeviceClassSummary), claims, templates, self.all(PodSummary))
 
     @cached_property
     def following(self) -> Following:
@@ -121,12 +121,13 @@ class ClusterView:
         rules = [rule for needs in self.pending_needs for rule in needs.rules]
         return {
             *(RESOURCE + name for needs in self.pending_needs for name, _ in needs.requests),
+            *(RESOURCE + need.resource for needs in self.pending_needs for need in needs.devices if need.resource),
             *(LABEL + entry.key for rule in rules for term in rule.terms for entry in term),
         }
 
     def rooms_of(self, nodes: Iterable[CoreNode], pods: Iterable[PodSummary]) -> dict[str, Room]:
-        """Return the current room of each node, with its DRA drivers. Compare it with `needs_of`."""
-        return {name: self.devices.with_drivers(room) for name, room in current_rooms(nodes, pods).items()}
+        """Return the current room of each node, with its DRA devices. Compare it with `needs_of`."""
+        return current_rooms(nodes, pods, self.devices)
 
     def slots_of(self, group: Group) -> Sequence[Node]:
         """Return the slots of a pool, without standalone machines."""

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_autoscaler.demand.cluster import ClusterView
-    from homelab_autoscaler.demand.pod_fit.choice import PendingPod
+    from homelab_autoscaler.demand.pod_fit.matching import PendingPod
 
 _MARGIN: Final = timedelta(seconds=10)
 """Time for the kubelet to remove a pod after its grace period. It is also the scheduler's longest backoff."""
@@ -99,7 +99,7 @@ class FreedRoom:
                     continue
                 if not (why_unfit(entry.needs, before[room.name]) or why_rejected_before(before[room.name])):
                     # The scheduler rejects the node for a reason that is not modelled, such as a device in use.
-                    predecessor = next((old for old in unclaimed[room.name] if _replaces(entry.pod, old)), None)
+                    predecessor = next((old for old in unclaimed[room.name] if self._replaces(entry.pod, old)), None)
                     if predecessor is None:
                         continue
                     unclaimed[room.name].remove(predecessor)
@@ -107,10 +107,9 @@ class FreedRoom:
                 yield entry.pod, room.name
                 break
 
-
-def _replaces(pod: PodSummary, old: PodSummary) -> bool:
-    """Return whether the pod may need what the old pod holds: a DRA device, a volume, or what equal specs request."""
-    if pod.state.resource_claims and old.state.resource_claims:
-        return True
-    shares_volume = not set(pod.state.pvc_names).isdisjoint(old.state.pvc_names)
-    return pod.namespace == old.namespace and (shares_volume or pod.state.template == old.state.template)
+    def _replaces(self, pod: PodSummary, old: PodSummary) -> bool:
+        """Return whether the pod may need what the old pod has: a DRA device, a volume, or what equal specs request."""
+        if self._view.devices.is_used_by(pod) and self._view.devices.is_used_by(old):
+            return True
+        shares_volume = not set(pod.state.pvc_names).isdisjoint(old.state.pvc_names)
+        return pod.namespace == old.namespace and (shares_volume or pod.state.template == old.state.template)

@@ -31,8 +31,9 @@ from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.freed_room import FreedRoom, RoomWait
 from homelab_autoscaler.demand.idle_claims import MIN_SIZE
 from homelab_autoscaler.demand.machine_needs import MachineNeeds
-from homelab_autoscaler.demand.pod_fit.choice import Choice, PendingPod, choose_machines
+from homelab_autoscaler.demand.pod_fit.choice import Choice, choose_machines
 from homelab_autoscaler.demand.pod_fit.fit import why_unfit
+from homelab_autoscaler.demand.pod_fit.matching import PendingPod
 from homelab_autoscaler.demand.pod_fit.packing import MachineOption
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
@@ -266,6 +267,7 @@ class WakePlanner:
 
     def _may_fit(self, pod: PodSummary) -> bool:
         needs = self._view.storage.needs_of(pod, without=self._view.storage.provisioning_claims(pod))
+        needs = self._view.devices.with_served_resources(needs)
         rooms = (*self._other_rooms, *(machine.room for machine in self._machines))
         return pod.state.unschedulable_since is None or not all(why_unfit(needs, room) for room in rooms)
 
@@ -442,11 +444,11 @@ class WakePlanner:
         view, slot, settings = self._view, entry.slot, entry.group.spec.wake_on_demand
         node, name = view.node_of(slot), slot.spec.kubernetes_node_name
         pods = [*view.pods_on(name), *(pod for pod in self._expected_pods if pod.occupied_node == name)]
-        room = expected_room(slot, entry.group, node, view.all(DaemonSetSummary), pods)
+        room = expected_room(slot, entry.group, node, view.all(DaemonSetSummary), pods, devices=view.devices)
         machine = MachineOption(
             self._name(slot),
             self._name(entry.group),
-            view.devices.with_drivers(room, slot, node),
+            room,
             pinned_only=settings is not None and settings.pods is WakeFor.PINNED,
         )
         if entry.claim is None:

@@ -57,7 +57,7 @@ def find_feature_wait(view: ClusterView, slot: Node, now: datetime) -> FeatureWa
     is_expected = (
         is_newly_missing
         or not view.needed_features.isdisjoint(record.missing)
-        or any(not needs_other_driver(needs, record.device_drivers or ()) for needs in driver_needs)
+        or any(not needs_other_driver(needs, record.device_drivers or (), record.allocatable) for needs in driver_needs)
     )
     if not is_expected and not driver_needs:
         return None
@@ -72,7 +72,7 @@ def _needs_of_missing_drivers(view: ClusterView, record: RememberedNode) -> list
     if not any(key.startswith(DRIVER) for key in record.missing):
         return []
     running = [name for name in record.device_drivers or () if DRIVER + name not in record.missing]
-    return [needs for needs in view.pending_needs if needs_other_driver(needs, running)]
+    return [needs for needs in view.pending_needs if needs_other_driver(needs, running, record.allocatable)]
 
 
 def settled_at(view: ClusterView, claim: NodeClaim, settings: Settings, now: datetime) -> datetime | None:

@@ -273,7 +273,7 @@ class Usage:
             for node in view.all(CoreNode)
             if node.name not in leaving and unusable_reason(node, ()) is None and not is_being_scaled_down(node)
         )
-        return Destinations(staying, view.all(CoreNode), view.all(PodSummary), view.storage)
+        return Destinations(staying, view.all(CoreNode), view.all(PodSummary), view.storage, view.devices)
 
     def _stays_on(self, slot: Node) -> bool:
         inputs = self.view.availability(slot)

@@ -45,6 +45,8 @@ LABEL: Final = "label "
 DRIVER: Final = "DRA driver "
 UNSEEN_DRIVER: Final = f"{DRIVER}(any)"
 """Is missing until a machine has been ready for `FEATURE_WAIT` once, because one driver may start after another."""
+UNLIMITED_DEVICES: Final = 10_000
+"""The number of devices of a DRA driver that are not counted, for example because several claims can share one."""
 
 _NAME: Final = "[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?"
 _DNS_LABEL: Final = "[a-z0-9]([-a-z0-9]*[a-z0-9])?"
@@ -179,6 +181,8 @@ class RememberedNode(Record):
     """Further labels that the node has while it runs. They decide which pods fit, and are never restored."""
     device_drivers: list[str] | None = None
     """The DRA drivers that publish devices of the node. Absent if that is unknown."""
+    device_counts: dict[str, Count] = field(default_factory=dict)
+    """The most devices that each of those drivers has published. 10000 means that they are not counted."""
     missing: dict[str, Count] = field(default_factory=dict)
     """The resources, labels and drivers that the node lacks, each with the number of boots in a row without it."""
     boot: str = ""
@@ -201,6 +205,11 @@ class RememberedNode(Record):
         return self.labels | self.running_labels
 
     @property
+    def devices(self) -> dict[str, int]:
+        """The number of devices of each remembered DRA driver."""
+        return {name: self.device_counts.get(name, UNLIMITED_DEVICES) for name in self.device_drivers or ()}
+
+    @property
     def features(self) -> set[str]:
         """Everything that the machine is remembered to have, as keys for `missing`."""
         kinds = ((RESOURCE, self.allocatable), (LABEL, self.fit_labels), (DRIVER, self.device_drivers or ()))
@@ -220,11 +229,13 @@ class RememberedNode(Record):
             if _is_user_entry(key, value, _LABELS_KNOWN_IN_ADVANCE) and VALUE_SYNTAX.fullmatch(value)
         }
         drivers = self.device_drivers and [name for name in self.device_drivers if re.fullmatch(_NAME, name)]
+        drivers = drivers and drivers[:_MAX_DRIVERS]
         return replace(
             self,
             allocatable=dict(resources[:_MAX_RESOURCES]),
             running_labels=_limit_features(labels),
-            device_drivers=drivers and drivers[:_MAX_DRIVERS],
+            device_drivers=drivers,
+            device_counts={name: count for name, count in self.device_counts.items() if name in (drivers or ())},
             missing=_limit_features(self.missing),
         )
 

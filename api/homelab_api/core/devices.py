@@ -5,11 +5,25 @@
 
 from typing import ClassVar, Final
 
-from homelab_api.core.scheduling import Present
 from homelab_api.core.storage import NodeSelector
 from homelab_api.meta import KubeModel, KubeObject, ResourceInfo
 
 GROUP: Final = "resource.k8s.io"
+CLASS_RESOURCE_PREFIX: Final = "deviceclass.resource.kubernetes.io/"
+"""Followed by the name of any DeviceClass, this is an extended resource that the class serves."""
+
+
+class Device(KubeModel):
+    """A device in a ResourceSlice."""
+
+    allow_multiple_allocations: bool = False
+
+
+class ResourcePool(KubeModel):
+    """The pool of a ResourceSlice. Only the slices of a pool's highest generation are valid."""
+
+    name: str = ""
+    generation: int = 0
 
 
 class ResourceSliceSpec(KubeModel):
@@ -20,7 +34,8 @@ class ResourceSliceSpec(KubeModel):
     node_selector: NodeSelector | None = None
     all_nodes: bool = False
     per_device_node_selection: bool = False
-    devices: tuple[Present, ...] = ()
+    pool: ResourcePool = ResourcePool()
+    devices: tuple[Device, ...] = ()
 
 
 class ResourceSlice(KubeObject):
@@ -44,9 +59,10 @@ class DeviceSelector(KubeModel):
 
 
 class DeviceClassSpec(KubeModel):
-    """The conditions that all devices of a class meet."""
+    """The conditions that all devices of a class meet, and the extended resource that they serve."""
 
     selectors: tuple[DeviceSelector, ...] = ()
+    extended_resource_name: str = ""
 
 
 class DeviceClass(KubeObject):
@@ -61,6 +77,8 @@ class ClassRequest(KubeModel):
     """A request for devices of one class."""
 
     device_class_name: str = ""
+    count: int = 1
+    admin_access: bool = False
     selectors: tuple[DeviceSelector, ...] = ()
 
 

@@ -158,7 +158,7 @@ def _explain_pod(cluster: Cluster, reference: str) -> PodExplanation:
         groups = replace(cluster, namespace=None).search(Group)
         namespaces = {group.namespace for group in groups}
         namespace = namespaces.pop() if len(namespaces) == 1 else None
-        view = read_cluster_view(client, namespace, needs_devices=bool(pod.state.resource_claims))
+        view = read_cluster_view(client, namespace, needs_devices=pod.state.requests_devices)
     except ForbiddenError as error:
         return explain_pod_partly(pod, groups, str(error), commands)
     pod = next((other for other in view.all(PodSummary) if other.uid == pod.uid), pod)  # It may have changed.

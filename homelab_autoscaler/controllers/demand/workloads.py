@@ -143,8 +143,8 @@ class Workloads:
         self._deleted_apps = deleted
         return view
 
-    def drivers_on(self, node_name: str) -> frozenset[str] | None:
-        """Return the DRA drivers that publish devices of a node, or None if the ResourceSlices are not known."""
+    def drivers_on(self, node_name: str) -> dict[str, int] | None:
+        """Return a node's number of devices for each DRA driver, or None if the ResourceSlices are not known."""
         entry = self._watches.get(SliceSummary)
         slices = entry.watch.list() if entry and entry.watch.is_current else None
         return drivers_on(node_name, slices) if entry and slices is not None and entry.watch.is_current else None

@@ -16,9 +16,14 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from homelab_api.core import Taint
-    from homelab_autoscaler.demand.pod_fit.needs import HostPort, Needs
+    from homelab_autoscaler.demand.pod_fit.needs import DeviceNeed, HostPort, Needs
     from homelab_autoscaler.demand.pod_fit.rejection import NodeRule
     from homelab_autoscaler.slot.tolerations import TaintToleration
+
+DRIVER_PREFIX: Final = "driver:"
+"""With the name of a DRA driver, a key of `Room.labels` and of `Room.free`. No Node can have such a key."""
+PLUGIN_PREFIX: Final = "plugin:"
+"""With the name of an extended resource, a key of `Room.labels`: the node has the resource without DRA."""
 
 _UNKNOWN_SIZE: Final = Rejection(
     RejectionCause.UNKNOWN_CAPACITY, "has an unknown size: power it on once, or set spec.nodeCapacity on its slot"
@@ -36,7 +41,7 @@ class Room:
     Attributes:
         labels: The node's labels, and its name under the key `NODE_NAME`.
         taints: The taints that keep pods away.
-        free: The unrequested amount of each resource that the node has.
+        free: The unrequested amount of each resource that the node has, and of the devices of each DRA driver.
         host_ports: The ports in use.
         planned: The pods that a plan has put on the node, by their positions in `topology`.
         has_unreadable_pod: Whether the node has a pod whose needs are unknown.
@@ -63,6 +68,8 @@ class Room:
             for resource, amount in needs.requests:
                 if resource in free:
                     free[resource] -= amount
+            for need in needs.devices:
+                _take_devices(need, self, free)
         return replace(self, free=free, host_ports=self.host_ports.including(ports), planned=self.planned | planned)
 
 
@@ -79,9 +86,16 @@ def why_uncertain(needs: Needs, room: Room) -> str:
         return rejection.message
     if needs.unmodelled:
         return f"may not satisfy {needs.unmodelled}"
+    if needs.devices and uses_dra(needs, room):
+        return "may have no suitable DRA device"
     if room.has_unreadable_pod:
         return "runs a pod that the operator cannot read"
     return ""
+
+
+def uses_dra(needs: Needs, room: Room) -> bool:
+    """Return whether the pod would get one of its devices from a DRA driver on this node."""
+    return not all(_is_from_plugin(need, room) for need in needs.devices)
 
 
 def is_selected(rules: Iterable[NodeRule], room: Room) -> bool:
@@ -120,4 +134,38 @@ def why_full(needs: Needs, room: Room) -> Rejection | None:
     for port in needs.host_ports:
         if room.host_ports.conflicts_with(port):
             return Rejection(RejectionCause.HOST_PORT, f"already uses host port {port.port}")
+    return _why_too_few_devices(needs.devices, room) if needs.devices else None
+
+
+def _why_too_few_devices(needs: Iterable[DeviceNeed], room: Room) -> Rejection | None:
+    free = dict(room.free)
+    for need in needs:
+        if _take_devices(need, room, free):
+            continue
+        if _is_from_plugin(need, room):
+            return Rejection(RejectionCause.TOO_SMALL, f"has too little free {need.resource}")
+        purpose = need.resource or "the pod's ResourceClaims"
+        return Rejection(RejectionCause.TOO_FEW_DEVICES, f"has too few free DRA devices for {purpose}")
     return None
+
+
+def _is_from_plugin(need: DeviceNeed, room: Room) -> bool:
+    return PLUGIN_PREFIX + need.resource in room.labels
+
+
+def _take_devices(need: DeviceNeed, room: Room, free: dict[str, int]) -> bool:
+    """Subtract the devices from `free`, and return whether there may be enough.
+
+    Nothing is subtracted if the scheduler can choose between several drivers. For a node with none of the drivers, the
+    pod's rules decide.
+    """
+    if _is_from_plugin(need, room):
+        keys = [need.resource]
+    elif need.drivers is None:
+        keys = [key for key in free if key.startswith(DRIVER_PREFIX)]
+    else:
+        keys = [key for driver in need.drivers if (key := DRIVER_PREFIX + driver) in free]
+    available = sum(max(0, free[key]) for key in keys)
+    if len(keys) == 1:
+        free[keys[0]] -= need.amount
+    return not keys or need.amount <= available

@@ -2,7 +2,8 @@
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from homelab_autoscaler.demand.pod_fit.fit import why_uncertain
+from homelab_autoscaler.demand.pod_fit.devices import NO_DEVICES, Devices
+from homelab_autoscaler.demand.pod_fit.fit import uses_dra, why_uncertain, why_unfit
 from homelab_autoscaler.demand.pod_fit.rejection import RejectionCause
 from homelab_autoscaler.demand.pod_fit.rooms import current_rooms, draining_room
 from homelab_autoscaler.demand.pod_fit.topology import Topology
@@ -44,15 +45,22 @@ class Destinations:
         nodes: All Nodes. Those that are cordoned or off can still count for topology spread.
         pods: All pods.
         storage: The storage objects.
+        devices: The DRA objects.
     """
 
     def __init__(
-        self, node_names: Iterable[str], nodes: Sequence[CoreNode], pods: Sequence[PodSummary], storage: Storage
+        self,
+        node_names: Iterable[str],
+        nodes: Sequence[CoreNode],
+        pods: Sequence[PodSummary],
+        storage: Storage,
+        devices: Devices = NO_DEVICES,
     ) -> None:
         self._names = sorted(node_names)
-        self._rooms = current_rooms(nodes, pods)
+        self._rooms = current_rooms(nodes, pods, devices)
         self._topology = Topology(nodes, pods)
         self._storage = storage
+        self._devices = devices
 
     def find_unplaced(
         self, pods: Sequence[PodSummary], source: str, evicted: Iterable[PodSummary]
@@ -67,7 +75,8 @@ class Destinations:
         rooms = {name: self._rooms[name] for name in self._names if name != source}
         drained = [draining_room(self._rooms[source])] if source in self._rooms else []
         constraints = self._topology.constrain(pods, drained, evicted, is_pessimistic=True)
-        entries = zip(pods, map(self._storage.needs_of, pods), constraints, strict=True)
+        all_needs = (self._devices.with_served_resources(self._storage.needs_of(pod)) for pod in pods)
+        entries = zip(pods, all_needs, constraints, strict=True)
         unplaced = []
         for pod, needs, topology in sorted(entries, key=lambda entry: _size(entry[1]), reverse=True):
             in_use = [*drained, *rooms.values()]
@@ -81,12 +90,13 @@ class Destinations:
 
 
 def _explain(
-    pod: PodSummary, needs: Needs, topology: PodTopology, rooms: Iterable[Room], in_use: Collection[Room]
+    pod: PodSummary, needs: Needs, topology: PodTopology, rooms: Collection[Room], in_use: Collection[Room]
 ) -> UnplacedPod:
     if needs.problem:
         return UnplacedPod(pod, f"cannot be moved ({needs.problem})")
-    if needs.unmodelled:
-        return UnplacedPod(pod, f"has {needs.unmodelled}, which the operator cannot check on other nodes")
+    may_use_dra = any(uses_dra(needs, room) and not why_unfit(needs, room) for room in rooms)
+    if unchecked := needs.unmodelled or ("a request for a DRA device" if may_use_dra else ""):
+        return UnplacedPod(pod, f"has {unchecked}, which the operator cannot check on other nodes")
     if not topology.is_constrained:
         return UnplacedPod(pod, _NO_ROOM)
     large_enough = [room for room in rooms if not why_uncertain(needs, room)]

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     )
     from homelab_api.core.storage import Resources
     from homelab_api.meta import ObjectMeta
+    from homelab_autoscaler.demand.pod_fit.driver_names import Drivers
 
 _ALL_ADDRESSES: Final = "0.0.0.0"  # noqa: S104 - only compared
 _NAMESPACE_NAME_LABEL: Final = "kubernetes.io/metadata.name"
@@ -89,6 +90,20 @@ class Spread(NamedTuple):
     honors_taints: bool
 
 
+class DeviceNeed(NamedTuple):
+    """A number of devices that a pod takes from other pods.
+
+    Attributes:
+        resource: The extended resource, or "" for a ResourceClaim. On a node that has the resource, DRA is not used.
+        drivers: The DRA drivers whose devices are counted.
+        amount: The number of devices.
+    """
+
+    resource: str
+    drivers: Drivers
+    amount: int
+
+
 class Needs(NamedTuple):
     """What a pod needs from a node. The replicas of a workload have equal needs, unless each has its own volume.
 
@@ -101,6 +116,8 @@ class Needs(NamedTuple):
         spread: The required topology spread constraints.
         unmodelled: A constraint that the fit check ignores, such as "pod affinity". Empty if there is none.
         problem: Why the pod fits on no node at all, for example a missing PersistentVolumeClaim. Usually empty.
+        devices: After `Devices.add_needs`, the devices of ResourceClaims and the extended resources that a DeviceClass
+            serves. Those resources are then no longer in `requests`.
     """
 
     requests: tuple[tuple[str, int], ...] = ()
@@ -111,6 +128,7 @@ class Needs(NamedTuple):
     spread: tuple[Spread, ...] = ()
     unmodelled: str = ""
     problem: str = ""
+    devices: tuple[DeviceNeed, ...] = ()
 
 
 def read_needs(metadata: ObjectMeta, spec: SchedulingSpec, status: SchedulingStatus) -> Needs:

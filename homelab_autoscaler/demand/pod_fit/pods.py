@@ -56,6 +56,7 @@ class PodState(NamedTuple):
         pvc_names: The pod's PersistentVolumeClaims, including those of ephemeral volumes.
         servers: The hosts of its inline network volumes.
         resource_claims: The name of each ResourceClaim and of its template. Either may be "".
+        requests_devices: Whether it has a ResourceClaim or requests an extended resource.
         template: A digest that is the same for the replicas of a workload and for the runs of a CronJob.
         scheduled_at: When the pod was bound to its node, or None.
         has_restarted: Whether a container has been restarted.
@@ -79,6 +80,7 @@ class PodState(NamedTuple):
     pvc_names: tuple[str, ...] = ()
     servers: tuple[str, ...] = ()
     resource_claims: tuple[tuple[str, str], ...] = ()
+    requests_devices: bool = False
     template: str = ""
     scheduled_at: datetime | None = None
     has_restarted: bool = False
@@ -138,7 +140,7 @@ class PodSummary(_WithNeeds):
         """Summarize a Pod manifest."""
         pod = from_stored_json(PodManifest, body)
         needs = _needs_of(pod, pod.spec, pod.status)
-        return cls.model_construct(metadata=used_metadata(pod.metadata), needs=needs, state=_state_of(pod))
+        return cls.model_construct(metadata=used_metadata(pod.metadata), needs=needs, state=_state_of(pod, needs))
 
     @property
     def key(self) -> str:
@@ -229,7 +231,7 @@ def used_metadata(metadata: ObjectMeta) -> ObjectMeta:
     return ObjectMeta.model_construct(_NO_FIELDS, **(vars(metadata) | used))
 
 
-def _state_of(pod: PodManifest) -> PodState:
+def _state_of(pod: PodManifest, needs: Needs) -> PodState:
     spec, conditions = pod.spec, {entry.type: entry for entry in pod.status.conditions}
     scheduled, ready = conditions.get("PodScheduled"), conditions.get("Ready")
     since, message = None, ""
@@ -253,6 +255,7 @@ def _state_of(pod: PodManifest) -> PodState:
         pvc_names=tuple(pvc_names(pod.name, spec.volumes)),
         servers=tuple(dict.fromkeys(server for volume in spec.volumes for server in servers_of_volume(volume))),
         resource_claims=_resource_claims(pod),
+        requests_devices=bool(spec.resource_claims) or any("/" in name for name, _ in needs.requests),
         template=_template_digest(spec),
         scheduled_at=(scheduled and scheduled.last_transition_time) or pod.metadata.creation_timestamp
         if spec.node_name

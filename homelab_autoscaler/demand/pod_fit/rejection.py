@@ -18,6 +18,7 @@ class RejectionCause(Enum):
     TOO_SMALL = auto()
     MISSING_RESOURCE = auto()
     DEVICE = auto()
+    TOO_FEW_DEVICES = auto()
     ALLOCATED_DEVICE = auto()
     UNKNOWN_CAPACITY = auto()
     HOST_PORT = auto()

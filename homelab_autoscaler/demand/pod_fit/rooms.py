@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.quantity import valid_quantities
 from homelab_api.v2alpha1 import PowerState
+from homelab_autoscaler.demand.pod_fit.devices import NO_DEVICES, Devices
 from homelab_autoscaler.demand.pod_fit.fit import Room, why_unfit
 from homelab_autoscaler.demand.pod_fit.needs import to_amount
 from homelab_autoscaler.phase import has_lasting_cordon, labels_in_service, observed_power
@@ -34,18 +35,18 @@ def make_room(name: str, labels: Mapping[str, str], taints: Iterable[Taint], all
     )
 
 
-def current_rooms(nodes: Iterable[CoreNode], pods: Iterable[PodSummary]) -> dict[str, Room]:
+def current_rooms(
+    nodes: Iterable[CoreNode], pods: Iterable[PodSummary], devices: Devices = NO_DEVICES
+) -> dict[str, Room]:
     """Return the room that each node has now, by node name."""
     needs_by_node: dict[str, list[Needs]] = defaultdict(list)
     for pod in pods:
-        needs_by_node[pod.occupied_node].append(pod.needs)
+        needs_by_node[pod.occupied_node].append(devices.taken_by(pod) if pod.state.requests_devices else pod.needs)
     rooms = {}
     for node in nodes:
         taints, needs = [*node.spec.taints, *([CORDON] if node.spec.unschedulable else [])], needs_by_node[node.name]
-        rooms[node.name] = replace(
-            make_room(node.name, node.metadata.labels, taints, node.status.allocatable).with_pods(needs),
-            has_unreadable_pod=any(entry.problem for entry in needs),
-        )
+        room = devices.with_drivers(make_room(node.name, node.metadata.labels, taints, node.status.allocatable))
+        rooms[node.name] = replace(room.with_pods(needs), has_unreadable_pod=any(entry.problem for entry in needs))
     return rooms
 
 
@@ -60,6 +61,8 @@ def expected_room(
     node: CoreNode | None,
     daemon_sets: Iterable[DaemonSetSummary] = (),
     pods: Iterable[PodSummary] = (),
+    *,
+    devices: Devices = NO_DEVICES,
 ) -> Room:
     """Return the room that a machine which is off or booting will have once it is ready.
 
@@ -69,6 +72,7 @@ def expected_room(
         node: The machine's Node, if it was kept or has already registered.
         daemon_sets: All DaemonSets. Their pods are subtracted, whether or not they exist yet.
         pods: The pods that are bound to the Node.
+        devices: The DRA objects.
     """
     known = _known_node(slot, node)
     if known is not None:
@@ -80,10 +84,11 @@ def expected_room(
         expected_resources(slot, group, known.allocatable if known else {}),
     )
     staying = (pod for pod in pods if not (pod.ended or pod.deleting or pod.controller_kind == "DaemonSet"))
-    room = room.with_pods(pod.needs for pod in staying)
+    room = devices.with_drivers(room, slot, node).with_pods(map(devices.taken_by, staying))
     for daemon_set in sorted(daemon_sets, key=lambda entry: (entry.namespace, entry.name)):
-        if not (daemon_set.deleting or why_unfit(daemon_set.needs, room)):
-            room = room.with_pods([daemon_set.needs])
+        needs = devices.with_served_resources(daemon_set.needs)
+        if not (daemon_set.deleting or why_unfit(needs, room)):
+            room = room.with_pods([needs])
     return room
 
 

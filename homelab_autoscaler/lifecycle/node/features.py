@@ -26,7 +26,7 @@ from homelab_autoscaler.slot.remembered_node import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Set as AbstractSet
+    from collections.abc import Mapping
     from datetime import datetime, timedelta
 
     from homelab_api.core import CoreNode
@@ -42,7 +42,7 @@ def with_features(
     old: RememberedNode | None,
     snapshot: SlotSnapshot,
     node: CoreNode,
-    drivers: AbstractSet[str] | None,
+    drivers: Mapping[str, int] | None,
 ) -> RememberedNode:
     """Add the features to a new record.
 
@@ -51,7 +51,7 @@ def with_features(
         old: The previous record of the same machine, or None if the machine is seen for the first time.
         snapshot: The slot's snapshot.
         node: The slot's Node.
-        drivers: The DRA drivers that publish devices of the Node, or None if that is not known.
+        drivers: The number of devices that each DRA driver publishes for the Node, or None if that is not known.
     """
     old = old or RememberedNode(missing=dict.fromkeys(_expected_in_first_boot(snapshot, node), 0))
     is_in_service = snapshot.power is PowerState.ON and not node.spec.unschedulable
@@ -67,6 +67,7 @@ def with_features(
     known_drivers = old.device_drivers
     if drivers or (drivers is not None and is_in_service):
         known_drivers = sorted(name for name in {*drivers, *(known_drivers or ())} if DRIVER + name not in forgotten)
+    counts = {name: max(count, old.device_counts.get(name, 0)) for name, count in (drivers or {}).items()}
     current = {key: value for key, value in labels.items() if is_in_service or key in old.running_labels}
     labels = current | {key: value for key, value in held_labels.items() if LABEL + key not in forgotten}
     new = replace(
@@ -75,6 +76,7 @@ def with_features(
         | {name: text for name, text in held_resources.items() if RESOURCE + name not in forgotten},
         running_labels={key: value for key, value in labels.items() if record.labels.get(key) != value},
         device_drivers=known_drivers,
+        device_counts=old.device_counts | counts,
         missing={key: boots for key, boots in progress.missing.items() if key not in forgotten},
         boot=progress.boot,
         waiting_since=progress.waiting_since,
@@ -169,7 +171,7 @@ def _held_labels(old: RememberedNode, snapshot: SlotSnapshot, node: CoreNode) ->
 
 
 def _absent_drivers(
-    old: RememberedNode, snapshot: SlotSnapshot, node: CoreNode, drivers: AbstractSet[str] | None
+    old: RememberedNode, snapshot: SlotSnapshot, node: CoreNode, drivers: Mapping[str, int] | None
 ) -> set[str]:
     if drivers is None:
         is_same_boot = old.boot == _boot_of(old, snapshot, node)

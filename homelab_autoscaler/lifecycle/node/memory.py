@@ -32,7 +32,7 @@ from homelab_autoscaler.slot.remembered_node import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Set as AbstractSet
+    from collections.abc import Mapping
 
     from homelab_api.core import CoreNode
     from homelab_api.meta import Condition, JsonObject
@@ -92,11 +92,11 @@ def mark_pool_member(removal_writer: NodeWriter, snapshot: SlotSnapshot, own_nod
 
 
 def remember_node(
-    client: Client, recorder: EventRecorder, snapshot: SlotSnapshot, drivers: AbstractSet[str] | None = None
+    client: Client, recorder: EventRecorder, snapshot: SlotSnapshot, drivers: Mapping[str, int] | None = None
 ) -> None:
     """Update the slot's record from its Node, if that changes the record.
 
-    `drivers` are the DRA drivers that publish devices of the Node, or None if that is not known.
+    `drivers` has the number of devices that each DRA driver publishes for the Node. It is None if that is not known.
 
     Raises:
         ConflictError: The slot has changed since it was read.
@@ -130,7 +130,7 @@ def dropped_keys_condition(slot: Node) -> Condition | None:
 
 
 def _updated_record(
-    snapshot: SlotSnapshot, old: RememberedNode | None, drivers: AbstractSet[str] | None
+    snapshot: SlotSnapshot, old: RememberedNode | None, drivers: Mapping[str, int] | None
 ) -> RememberedNode | None:
     """Return the record that the slot should have now."""
     node = slot_node(snapshot)
@@ -155,7 +155,7 @@ def _updated_record(
 
 
 def _record_of(
-    snapshot: SlotSnapshot, node: CoreNode, old: RememberedNode | None, drivers: AbstractSet[str] | None
+    snapshot: SlotSnapshot, node: CoreNode, old: RememberedNode | None, drivers: Mapping[str, int] | None
 ) -> RememberedNode:
     """Build the record of a Node. `old` is the last record of the same machine, which may be of an earlier Node."""
     previous = old if old is not None and old.uid == node.uid else RememberedNode()

@@ -36,6 +36,9 @@ _FIXES: Final = {
     RejectionCause.TOO_SMALL: "Lower the requests of the pod, or correct spec.nodeCapacity of the slot",
     RejectionCause.MISSING_RESOURCE: "If the machine has this resource, add it to spec.nodeCapacity of the slot",
     RejectionCause.DEVICE: "If the machine has such a device, keep the machine on until its DRA driver has started",
+    RejectionCause.TOO_FEW_DEVICES: (
+        "Request fewer devices. If the machine has more, keep the machine on until its DRA driver has published them"
+    ),
     RejectionCause.ALLOCATED_DEVICE: "Give the pod a ResourceClaim of its own",
     RejectionCause.HOST_PORT: "Change or remove the pod's hostPort",
     RejectionCause.ANTI_AFFINITY: (
