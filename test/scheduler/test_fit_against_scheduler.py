@@ -16,8 +16,9 @@ from scheduling_cases import CORDON, NAMESPACES, RUNTIME_CLASS, Case, TopologyCa
 
 from homelab_api import names
 from homelab_api.core import CoreNode, PersistentVolume, PersistentVolumeClaim, StorageClass
-from homelab_autoscaler.demand.pod_fit.choice import PendingPod, choose_machines
+from homelab_autoscaler.demand.pod_fit.choice import choose_machines
 from homelab_autoscaler.demand.pod_fit.fit import why_uncertain, why_unfit
+from homelab_autoscaler.demand.pod_fit.matching import PendingPod
 from homelab_autoscaler.demand.pod_fit.moves import Destinations
 from homelab_autoscaler.demand.pod_fit.packing import MachineOption
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary, trim_pod

@@ -2,7 +2,7 @@
 
 from decimal import Decimal
 
-from homelab_autoscaler.demand.pod_fit.choice import PendingPod
+from homelab_autoscaler.demand.pod_fit.matching import PendingPod
 from homelab_autoscaler.demand.pod_fit.packing import MachineOption
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.pod_fit.rooms import make_room

@@ -1,20 +1,26 @@
 """Packs pods onto machines, preferring fewer and then cheaper ones. See docs/design/pod-fit.md."""
 
-from collections import Counter
+from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 from decimal import Decimal
-from typing import TYPE_CHECKING
+from itertools import chain
+from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.demand.pod_fit.fit import why_full
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping, Sequence
+    from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
     from collections.abc import Set as AbstractSet
 
     from homelab_autoscaler.demand.pod_fit.fit import Room
     from homelab_autoscaler.demand.pod_fit.needs import Needs
     from homelab_autoscaler.demand.pod_fit.rejection import Rejection
     from homelab_autoscaler.demand.pod_fit.topology import PodTopology
+
+_SEARCH_EFFORT: Final = 300_000
+"""How many pairs of a pod and a machine are tried before the search for a better set of machines ends."""
+_MAX_ROUNDS: Final = 12
+"""How often the same pods are packed until the result is stable. It usually is after two rounds."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -39,6 +45,10 @@ class MachineOption:
     pinned_only: bool = False
     obstacle: Rejection | None = None
 
+    def may_wake(self, limits: Mapping[str, int], *, is_pinned: bool) -> bool:
+        """Return whether its pool allows waking it for a pod. A pool that `limits` does not list has no limit."""
+        return limits.get(self.pool, 1) > 0 and (is_pinned or not self.pinned_only)
+
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Item:
@@ -53,7 +63,7 @@ class Item:
     """
 
     needs: Needs
-    candidates: Sequence[MachineOption]
+    candidates: Collection[MachineOption]
     topology: PodTopology
     is_pinned: bool
 
@@ -77,7 +87,7 @@ class Packing:
 
 
 class Packer:
-    """Chooses machines within the limits of their pools.
+    """Chooses machines within the limits of their pools. The time grows no faster than pods times machines.
 
     Args:
         items: The pods. If not all fit, the earlier ones are placed.
@@ -86,39 +96,71 @@ class Packer:
     """
 
     def __init__(self, items: Sequence[Item], machines: Sequence[MachineOption], limits: Mapping[str, int]) -> None:
-        self._items = items
-        self._machines = sorted(machines, key=lambda machine: machine.cost)
+        self._items = [item for item in items if item.candidates]
+        self._rank = {machine: rank for rank, machine in enumerate(sorted(machines, key=lambda entry: entry.cost))}
         self._requested = [machine for machine in machines if machine.is_requested]
         self._limits = limits
+        self._effort = 0
 
     def pack(self) -> Packing:
-        """Place the pods on the largest machines. Then try to replace the whole set, and then each machine in it."""
+        """Place the pods on the largest machines, and then look for fewer or cheaper ones."""
         packing = self._stable_packing(set())
         if len(packing.added) > 1:
             packing = self._replace(packing, packing.added)
-        for machine in reversed(self._machines):
+        for machine in reversed(self._rank):
+            if self._effort > _SEARCH_EFFORT:
+                break
             if machine in packing.added:
                 packing = self._replace(packing, {machine})
-        return packing
+        return self._try(self._cheapest_equivalents(packing), packing) or packing
 
     def _replace(self, packing: Packing, replaced: AbstractSet[MachineOption]) -> Packing:
         """Try to drop the `replaced` machines, or to use one other machine instead. Return the better packing."""
-        kept, current_key = packing.added - replaced, self._sort_key(packing.added)
-        others = [
-            machine
-            for machine in self._machines
-            if not machine.is_requested
-            and any(self._may_wake(machine, item, kept) for item in packing.machine_of if machine in item.candidates)
-        ]
-        for added in (kept, *(kept | {machine} for machine in others)):
-            if self._sort_key(added) < current_key and _has_capacity([*self._requested, *added], packing.machine_of):
-                attempt = self._stable_packing(added)
-                if (
-                    attempt.machine_of.keys() >= packing.machine_of.keys()
-                    and self._sort_key(attempt.added) < current_key
-                ):
-                    return attempt
+        kept = packing.added - replaced
+        missing = _total_requests(packing.machine_of)
+        for machine in (*self._requested, *kept):
+            missing -= +Counter(machine.room.free)
+        others = self._substitutes(kept, packing.machine_of, missing)
+        for added in chain([] if missing else [kept], (kept | {machine} for machine in others)):
+            if self._effort > _SEARCH_EFFORT:
+                break
+            if better := self._try(added, packing):
+                return better
         return packing
+
+    def _cheapest_equivalents(self, packing: Packing) -> set[MachineOption]:
+        """Exchange each added machine for the cheapest one that can take all of its pods."""
+        items_on, added = defaultdict(list), packing.added
+        for item, machine in packing.machine_of.items():
+            items_on[machine].append(item)
+        for machine in sorted(added, key=self._rank.__getitem__, reverse=True):
+            items = items_on[machine]
+            added.remove(machine)
+            others = self._substitutes(added, items, _total_requests(items))
+            added.add(next((other for other in others if all(other in item.candidates for item in items)), machine))
+        return added
+
+    def _substitutes(
+        self, kept: AbstractSet[MachineOption], items: Collection[Item], missing: Mapping[str, int]
+    ) -> Iterator[MachineOption]:
+        """Yield the machines that have the missing resources and may be woken beside `kept`, cheapest first."""
+        limits = self._places_left(kept)
+        for machine in self._rank:
+            if machine.is_requested or machine in kept:
+                continue
+            is_large_enough = all(amount <= machine.room.free.get(name, 0) for name, amount in missing.items())
+            users = (item for item in items if machine in item.candidates)
+            if is_large_enough and any(machine.may_wake(limits, is_pinned=item.is_pinned) for item in users):
+                yield machine
+
+    def _try(self, added: AbstractSet[MachineOption], current: Packing) -> Packing | None:
+        """Return a packing that starts from these machines, if it is better and places the same pods or more."""
+        current_key = self._sort_key(current.added)
+        if self._sort_key(added) >= current_key:
+            return None
+        attempt = self._stable_packing(added)
+        places_all = attempt.machine_of.keys() >= current.machine_of.keys()
+        return attempt if places_all and self._sort_key(attempt.added) < current_key else None
 
     def _stable_packing(self, added: AbstractSet[MachineOption]) -> Packing:
         """Pack the pods again as if the chosen machines were booting, so that the next plan has the same result.
@@ -126,7 +168,7 @@ class Packer:
         With topology spread, two sets of machines can alternate. The smaller one is then chosen.
         """
         packing, tried = self._first_fit(added), [added]
-        while not (packing.added in tried and packing.added <= tried[-1]) and len(tried) < len(self._machines) + 2:
+        while not (packing.added in tried and packing.added <= tried[-1]) and len(tried) < _MAX_ROUNDS:
             tried.append(packing.added)
             packing = self._first_fit(packing.added)
         return packing
@@ -134,35 +176,42 @@ class Packer:
     def _first_fit(self, added: AbstractSet[MachineOption]) -> Packing:
         """Place the pods in order. A pod that its topology spread rejects may fit after other pods are placed."""
         packing = Packing({machine: machine.room for machine in (*self._requested, *added)})
-        waiting = self._items
-        while len(left_over := [item for item in waiting if not self._place(item, packing)]) < len(waiting):
+        waiting, limits = self._items, self._places_left(added)
+        while len(left_over := [item for item in waiting if not self._place(item, packing, limits)]) < len(waiting):
             waiting = [item for item in left_over if item.topology.spread]
         return packing
 
-    def _place(self, item: Item, packing: Packing) -> bool:
+    def _place(self, item: Item, packing: Packing, limits: dict[str, int]) -> bool:
         """Put the pod on a machine that is in use, or else on the largest that may be woken. Return whether it fits."""
-        why_rejected = item.topology.checker(packing.rooms.values())
-        for machine in sorted(item.candidates, key=lambda machine: machine not in packing.rooms):
-            room = packing.rooms.get(machine, machine.room)
-            is_available = machine in packing.rooms or self._may_wake(machine, item, packing.rooms)
-            if is_available and not (why_full(item.needs, room) or why_rejected(room)):
-                packing.rooms[machine] = room.with_pods([item.needs], item.topology.itself)
+        self._effort += len(self._rank)
+        rooms = packing.rooms
+        why_rejected = item.topology.checker(rooms.values())
+        in_use = (machine for machine in item.candidates if machine in rooms)
+        unused = (machine for machine in item.candidates if machine not in rooms)
+        wakeable = (machine for machine in unused if machine.may_wake(limits, is_pinned=item.is_pinned))
+        for machine in chain(in_use, wakeable):
+            room = rooms.get(machine, machine.room)
+            if not (why_full(item.needs, room) or why_rejected(room)):
+                if machine not in rooms and machine.pool in limits:
+                    limits[machine.pool] -= 1
+                rooms[machine] = room.with_pods([item.needs], item.topology.itself)
                 packing.machine_of[item] = machine
                 return True
         return False
 
-    def _may_wake(self, machine: MachineOption, item: Item, in_use: Collection[MachineOption]) -> bool:
-        woken = sum(other.pool == machine.pool and not other.is_requested for other in in_use)
-        return (item.is_pinned or not machine.pinned_only) and woken < self._limits.get(machine.pool, woken + 1)
+    def _places_left(self, added: Iterable[MachineOption]) -> dict[str, int]:
+        """Return the limits that remain after these machines are woken."""
+        woken = Counter(machine.pool for machine in added)
+        return {pool: limit - woken[pool] for pool, limit in self._limits.items()}
 
     def _sort_key(self, added: Collection[MachineOption]) -> tuple[int, Decimal | int, list[int]]:
         """Return the sort key of a set of machines: the fewest, then the cheapest, then the preferred ones."""
-        return len(added), sum(machine.cost for machine in added), sorted(map(self._machines.index, added))
+        return len(added), sum(machine.cost for machine in added), sorted(self._rank[machine] for machine in added)
 
 
-def _has_capacity(machines: Collection[MachineOption], items: Collection[Item]) -> bool:
-    """Return whether the machines together have what the pods request."""
+def _total_requests(items: Iterable[Item]) -> Counter[str]:
     total: Counter[str] = Counter()
     for item in items:
-        total.update(dict(item.needs.requests))
-    return all(amount <= sum(max(0, m.room.free.get(name, 0)) for m in machines) for name, amount in total.items())
+        for resource, amount in item.needs.requests:
+            total[resource] += amount
+    return total

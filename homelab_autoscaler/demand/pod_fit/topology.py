@@ -4,9 +4,9 @@ A domain is the set of nodes that have the same value of a label, the topology k
 position: first the running pods, then the pods that a plan places.
 """
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from dataclasses import dataclass, replace
-from functools import cache
+from functools import cache, cached_property
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.meta import abbreviate
@@ -18,17 +18,49 @@ from homelab_autoscaler.slot.tolerations import TaintToleration
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-    from collections.abc import Set as AbstractSet
 
     from homelab_api.core import CoreNode
     from homelab_autoscaler.demand.pod_fit.fit import Room
-    from homelab_autoscaler.demand.pod_fit.needs import Needs, Spread
+    from homelab_autoscaler.demand.pod_fit.needs import AntiAffinity, Needs, Spread
     from homelab_autoscaler.demand.pod_fit.pods import PodSummary
     from homelab_autoscaler.demand.pod_fit.rejection import NodeRule
     from homelab_autoscaler.slot.selectors import Term
 
-type PodSet = AbstractSet[int]
+type PodSet = frozenset[int]
 _ALL_TAINTS: Final = (TaintToleration(""),)
+
+
+class _PodIndex:
+    """Finds pods by their labels and by their anti-affinity terms. The first pod has the position `start`."""
+
+    def __init__(self, pods: Sequence[PodSummary], start: int = 0) -> None:
+        self._pods = dict(enumerate(pods, start))
+        self.owners: dict[AntiAffinity, set[int]] = defaultdict(set)
+        for i, pod in self._pods.items():
+            for term in pod.needs.anti_affinity:
+                self.owners[term].add(i)
+
+    def select(self, selector: Term) -> set[int]:
+        """Return the pods that match. Only those with the selector's rarest label are examined."""
+        with_label = (
+            [i for value in entry.values for i in self._by_label.get((entry.key, value), ())]
+            for entry in selector
+            if entry.operator == "In"
+        )
+        examined: Iterable[int] = min(with_label, key=len, default=self._pods)
+        return {i for i in examined if matches(selector, _labels_of(self._pods[i]))}
+
+    @cached_property
+    def _by_label(self) -> dict[tuple[str, str], list[int]]:
+        found = defaultdict(list)
+        for i, pod in self._pods.items():
+            for label in _labels_of(pod).items():
+                found[label].append(i)
+        return found
+
+
+def _labels_of(pod: PodSummary) -> dict[str, str]:
+    return {**pod.metadata.labels, NAMESPACE: pod.namespace}
 
 
 class Topology:
@@ -37,6 +69,7 @@ class Topology:
     def __init__(self, nodes: Sequence[CoreNode], pods: Sequence[PodSummary]) -> None:
         self._rooms = list(current_rooms(nodes, ()).values())
         self._running = pods
+        self._index = _PodIndex(pods)
 
     def constrain(
         self,
@@ -54,31 +87,37 @@ class Topology:
             evicted: The running pods that will be gone.
             is_pessimistic: Whether to apply the anti-affinity terms that are not exact.
         """
-        all_pods, gone = [*self._running, *pods], {pod.key for pod in evicted}
-        on_node: dict[str, set[int]] = defaultdict(set)
-        for i, pod in enumerate(self._running):
-            if pod.key not in gone:
-                on_node[pod.occupied_node].add(i)
-        domains = _Domains(self._rooms, expected, on_node)
-        terminating = {i for i, pod in enumerate(self._running) if pod.deleting}
+        running, added = self._running, _PodIndex(pods, len(self._running))
+        domains = _Domains(self._rooms, expected, running, {pod.key for pod in evicted})
 
         @cache
-        def select(selector: Term) -> set[int]:
-            labels = ({**pod.metadata.labels, NAMESPACE: pod.namespace} for pod in all_pods)
-            return {i for i, entry in enumerate(labels) if matches(selector, entry)}
+        def select(selector: Term) -> PodSet:
+            return frozenset(self._index.select(selector) | added.select(selector))
 
-        terms = [(i, term) for i, pod in enumerate(all_pods) for term in pod.needs.anti_affinity]
-        terms = [(owner, term) for owner, term in terms if term.is_exact or is_pessimistic]
-        constraints = []
-        for i, pod in enumerate(pods, len(self._running)):
+        @cache
+        def select_staying(selector: Term) -> PodSet:
+            return frozenset(i for i in select(selector) if i >= len(running) or not running[i].deleting)
+
+        def applies(term: AntiAffinity) -> bool:
+            return term.is_exact or is_pessimistic
+
+        @cache
+        def find_conflicts(own: Sequence[AntiAffinity], others: Sequence[AntiAffinity]) -> dict[str, PodSet]:
             conflicts: dict[str, set[int]] = defaultdict(set)
-            labels = {**pod.metadata.labels, NAMESPACE: pod.namespace}
-            for owner, term in terms:
-                if owner == i:
-                    conflicts[term.topology_key] |= select(term.selector)
-                elif matches(term.selector, labels):
-                    conflicts[term.topology_key].add(owner)
-            spread = [(entry, select(entry.selector) - terminating) for entry in pod.needs.spread]
+            for term in others:
+                conflicts[term.topology_key].update(*(index.owners.get(term, ()) for index in (self._index, added)))
+            for term in filter(applies, own):
+                conflicts[term.topology_key] |= select(term.selector)
+            return {key: frozenset(found) for key, found in conflicts.items()}
+
+        repelled_by: dict[int, list[AntiAffinity]] = defaultdict(list)
+        for term in filter(applies, self._index.owners | added.owners):
+            for i in added.select(term.selector):
+                repelled_by[i].append(term)
+        constraints = []
+        for i, pod in enumerate(pods, len(running)):
+            conflicts = find_conflicts(pod.needs.anti_affinity, tuple(repelled_by[i]))
+            spread = [(entry, select_staying(entry.selector)) for entry in pod.needs.spread]
             constraints.append(PodTopology(frozenset([i]), conflicts, spread, pod.needs, domains))
         return constraints
 
@@ -99,21 +138,32 @@ class _Scope(NamedTuple):
 class _Domains:
     """Counts pods by domain. A node that a plan uses counts as expected, and every other Node as it is now."""
 
-    def __init__(self, current: Iterable[Room], expected: Iterable[Room], running: Mapping[str, PodSet]) -> None:
+    def __init__(
+        self, current: Iterable[Room], expected: Iterable[Room], running: Sequence[PodSummary], gone: Collection[str]
+    ) -> None:
         self._rooms = (list(current), list(expected))
-        self.running = running
+        self._running, self._gone = running, gone
         self._by_scope: dict[_Scope, list[dict[str, str | None]]] = {}
+        self._by_node: dict[PodSet, Counter[str]] = {}
+
+    def count_running(self, pods: PodSet) -> Counter[str]:
+        """Return how many of the pods are already on each node that has any."""
+        if pods not in self._by_node:
+            running = (self._running[i] for i in pods if i < len(self._running))
+            self._by_node[pods] = Counter(pod.occupied_node for pod in running if pod.key not in self._gone)
+        return self._by_node[pods]
 
     def count(self, scope: _Scope, pods: PodSet, planned: Mapping[str, PodSet]) -> dict[str, int]:
         """Return how many of the pods each domain has. `planned` has the added pods of each node that the plan uses."""
         if scope not in self._by_scope:
             self._by_scope[scope] = [{room.name: scope.domain_of(room) for room in rooms} for rooms in self._rooms]
         current, expected = self._by_scope[scope]
-        counts: dict[str, int] = {}
-        for name, domain in (current | {name: expected[name] for name in planned if name in expected}).items():
-            if domain is not None:
-                on_node = (self.running.get(name, set()) | planned.get(name, set())) & pods
-                counts[domain] = counts.get(domain, 0) + len(on_node)
+        domain_of = current | {name: expected[name] for name in planned if name in expected}
+        counts = {domain: 0 for domain in domain_of.values() if domain is not None}
+        added = [(name, len(on_node & pods)) for name, on_node in planned.items() if not on_node.isdisjoint(pods)]
+        for name, count in (*self.count_running(pods).items(), *added):
+            if (domain := domain_of.get(name)) is not None:
+                counts[domain] += count
         return counts
 
 
@@ -129,7 +179,7 @@ class PodTopology:
         domains: The nodes of the plan.
     """
 
-    itself: frozenset[int]
+    itself: PodSet
     conflicts: Mapping[str, PodSet]
     spread: Sequence[tuple[Spread, PodSet]]
     needs: Needs
@@ -154,7 +204,7 @@ class PodTopology:
         counted = [*self.conflicts.values(), *(pods for _, pods in self.spread)]
 
         def why_rejected(room: Room) -> Rejection | None:
-            if room.name not in planned and any(self.domains.running.get(room.name, set()) & pods for pods in counted):
+            if room.name not in planned and any(room.name in self.domains.count_running(pods) for pods in counted):
                 # The pods of a machine that is off may start to count only when it is on.
                 return self.checker([*in_use, room])(room)
             for key, counts in rivals.items():
