@@ -43,10 +43,19 @@ wakeOnConnection:
       memory: 96Mi
   # Node selector for the watcher pods.
   nodeSelector: {}
-  # Tolerations for the watcher pods.
+  # Tolerations for the watcher pods. Your list replaces the default list.
   tolerations:
-  - effect: NoSchedule
-    key: node-role.kubernetes.io/control-plane
+  - key: node-role.kubernetes.io/control-plane
+    operator: Exists
+  - key: node-role.kubernetes.io/master
+    operator: Exists
+  - key: node-role.kubernetes.io/controlplane
+    operator: Exists
+  - key: node-role.kubernetes.io/controller
+    operator: Exists
+  - key: node-role.kubernetes.io/etcd
+    operator: Exists
+  - key: CriticalAddonsOnly
     operator: Exists
   # PriorityClass for the watcher pods.
   priorityClassName: ''
@@ -82,7 +91,7 @@ clusterAutoscaler:
   image:
     # Image of Cluster Autoscaler, including the registry.
     repository: registry.k8s.io/autoscaling/cluster-autoscaler
-    # Image tag. Defaults to the first compatible release for the Kubernetes version. Put a numeric tag in quotes.
+    # Image tag. Defaults to the chart's release for the Kubernetes version, or else its newest. Put a numeric tag in quotes.
     tag: ''
     # Image digest (`sha256:...`). If set, it takes precedence over the tag.
     digest: ''
@@ -103,10 +112,19 @@ clusterAutoscaler:
       memory: 512Mi
   # Node selector for the Cluster Autoscaler pods.
   nodeSelector: {}
-  # Tolerations for the Cluster Autoscaler pods.
+  # Tolerations for the Cluster Autoscaler pods. Your list replaces the default list.
   tolerations:
-  - effect: NoSchedule
-    key: node-role.kubernetes.io/control-plane
+  - key: node-role.kubernetes.io/control-plane
+    operator: Exists
+  - key: node-role.kubernetes.io/master
+    operator: Exists
+  - key: node-role.kubernetes.io/controlplane
+    operator: Exists
+  - key: node-role.kubernetes.io/controller
+    operator: Exists
+  - key: node-role.kubernetes.io/etcd
+    operator: Exists
+  - key: CriticalAddonsOnly
     operator: Exists
   # Affinity for the Cluster Autoscaler pods. A list that you set replaces the default list, so copy the default terms into it.
   affinity:
@@ -199,10 +217,19 @@ homeAssistant:
       memory: 192Mi
   # Node selector for the Home Assistant bridge pods.
   nodeSelector: {}
-  # Tolerations for the Home Assistant bridge pods.
+  # Tolerations for the Home Assistant bridge pods. Your list replaces the default list.
   tolerations:
-  - effect: NoSchedule
-    key: node-role.kubernetes.io/control-plane
+  - key: node-role.kubernetes.io/control-plane
+    operator: Exists
+  - key: node-role.kubernetes.io/master
+    operator: Exists
+  - key: node-role.kubernetes.io/controlplane
+    operator: Exists
+  - key: node-role.kubernetes.io/controller
+    operator: Exists
+  - key: node-role.kubernetes.io/etcd
+    operator: Exists
+  - key: CriticalAddonsOnly
     operator: Exists
   # Affinity for the Home Assistant bridge pods. A list that you set replaces the default list, so copy the default terms into it.
   affinity:
@@ -286,7 +313,7 @@ agent:
   # Node selector for the agent pods.
   nodeSelector:
     5spot.finos.org/reclaim-agent: enabled
-  # Tolerations for the agent pods.
+  # Tolerations for the agent pods. Your list replaces the default list.
   tolerations:
   - operator: Exists
   # Affinity for the agent pods. A list that you set replaces the default list, so copy the default terms into it.
@@ -346,10 +373,19 @@ resources:
 # Node selector for the operator pods.
 nodeSelector: {}
 
-# Tolerations for the operator pods.
+# Tolerations for the operator pods. Your list replaces the default list.
 tolerations:
-- effect: NoSchedule
-  key: node-role.kubernetes.io/control-plane
+- key: node-role.kubernetes.io/control-plane
+  operator: Exists
+- key: node-role.kubernetes.io/master
+  operator: Exists
+- key: node-role.kubernetes.io/controlplane
+  operator: Exists
+- key: node-role.kubernetes.io/controller
+  operator: Exists
+- key: node-role.kubernetes.io/etcd
+  operator: Exists
+- key: CriticalAddonsOnly
   operator: Exists
 
 # Affinity for the operator pods. A list that you set replaces the default list, so copy the default terms into it.

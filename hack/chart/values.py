@@ -70,7 +70,9 @@ def _workload_values(prefix: str, workload: str) -> list[ChartValue]:
         ChartValue(f"{prefix}podLabels", {}, f"Additional labels for {pods}.", _LABELS),
         ChartValue(f"{prefix}resources", {}, f"Resource requests and limits for {pods}.", _RESOURCES),
         ChartValue(f"{prefix}nodeSelector", {}, f"Node selector for {pods}.", _ANNOTATIONS),
-        ChartValue(f"{prefix}tolerations", [], f"Tolerations for {pods}.", _OBJECT_LIST),
+        ChartValue(
+            f"{prefix}tolerations", [], f"Tolerations for {pods}. Your list replaces the default list.", _OBJECT_LIST
+        ),
         ChartValue(
             f"{prefix}affinity",
             {},
@@ -160,7 +162,7 @@ VALUES = (
         "clusterAutoscaler.image",
         "registry.k8s.io/autoscaling/cluster-autoscaler",
         "Cluster Autoscaler",
-        "the first compatible release for the Kubernetes version",
+        "the chart's release for the Kubernetes version, or else its newest",
     ),
     *_workload_values("clusterAutoscaler.", "Cluster Autoscaler"),
     ChartValue(

@@ -21,12 +21,12 @@ from homelab_autoscaler.slot.remembered_node import StorageReason
 from homelab_autoscaler.slot.requests import find_keep_off
 from homelab_autoscaler.slot.schedule_mode import CLOSED_SCHEDULE_FIX
 from homelab_autoscaler.slot.taint_conflicts import HIDDEN_TAINTS_FIX, describe_hidden_taints
+from homelab_autoscaler.slot.tolerations import accepts_own_pods
 from homelab_autoscaler.util.sorting import natural_key
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from homelab_api.core import CoreNode
     from homelab_autoscaler.doctor.state import DoctorState
 
 _MAX_LISTED_PODS = 3
@@ -135,13 +135,7 @@ def check_unmanaged_nodes(state: DoctorState) -> Iterator[Finding]:
 def check_job_placement(state: DoctorState) -> Iterator[Finding]:
     """Check that a node outside the pools can run lifecycle Jobs, which never run on a pool's machines."""
     referenced = {slot.spec.kubernetes_node_name for slot in state.slots}
-    eligible_nodes = [
-        node.name
-        for node in state.nodes
-        if node.metadata.labels.keys().isdisjoint(names.POOL_NODE_LABELS)
-        and node.name not in referenced
-        and _can_run_jobs(node)
-    ]
+    eligible_nodes = [node.name for node in state.nodes if node.name not in referenced and accepts_own_pods(node)]
     if eligible_nodes:
         examples = sorted(eligible_nodes, key=natural_key)[:3]
         yield DoctorCheck.JOB_PLACEMENT.passed(f"Power Jobs can run on {', '.join(examples)}.")
@@ -150,17 +144,6 @@ def check_job_placement(state: DoctorState) -> Iterator[Finding]:
             "No node can run power Jobs. Every node is in a pool, not Ready, cordoned or tainted.",
             fix="Keep one node outside the pools, for example a control plane node.",
         )
-
-
-def _can_run_jobs(node: CoreNode) -> bool:
-    ready = node.condition("Ready")
-    # Lifecycle Jobs tolerate the control plane taints, which have the same keys as the control plane labels.
-    blocking_taints = [
-        taint
-        for taint in node.spec.taints
-        if taint.effect != "PreferNoSchedule" and taint.key not in names.CONTROL_PLANE_LABELS
-    ]
-    return ready is not None and ready.status == "True" and not node.spec.unschedulable and not blocking_taints
 
 
 def check_boot_times(state: DoctorState) -> Iterator[Finding]:

@@ -12,6 +12,7 @@ from homelab_api import names
 from homelab_api.control_plane import control_plane_marker, has_control_plane_role
 from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID
 from homelab_autoscaler.slot.remembered_node import is_remembered
+from homelab_autoscaler.slot.tolerations import accepts_own_pods
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -19,8 +20,6 @@ if TYPE_CHECKING:
     from homelab_api.core import CoreNode, Pod
     from homelab_api.v2alpha1 import Node
 
-_MANAGER_TOLERATION: Final = ("node-role.kubernetes.io/control-plane", "NoSchedule")
-"""Key and effect of the taint that the manager's default Deployment tolerates."""
 _RECHECK_INTERVAL: Final = 60.0
 
 
@@ -84,7 +83,7 @@ class NodeProtection:
         if (
             name
             and name == self.own_node
-            and not any(_can_run_manager(other) for other in self.nodes() if other.name != name)
+            and not any(accepts_own_pods(other) for other in self.nodes() if other.name != name)
         ):
             return f"node {name} is the only node that can run the operator"
         return ""
@@ -120,15 +119,3 @@ class NodeProtection:
         if names.LABEL_NAMESPACE in node.metadata.labels or ANNOTATION_MACHINE_UID in node.metadata.annotations:
             return True
         return any(is_remembered(slot, node.name) for slot in self.slots_for_node(node.name))
-
-
-def _can_run_manager(node: CoreNode) -> bool:
-    """Return whether the manager's pod fits the node, given the default Deployment's affinity and toleration."""
-    if not node.is_ready:
-        return False
-    if node.spec.unschedulable or any(key in node.metadata.labels for key in names.POOL_NODE_LABELS):
-        return False
-    return all(
-        taint.effect == "PreferNoSchedule" or (taint.key, taint.effect) == _MANAGER_TOLERATION
-        for taint in node.spec.taints
-    )

@@ -8,11 +8,24 @@ from homelab_api.core import Taint
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
+    from homelab_api.core import CoreNode
     from homelab_api.core.pod import PodToleration
 
 CORDON: Final = Taint(key=names.TAINT_UNSCHEDULABLE, effect="NoSchedule")
 DRAIN_TAINTS: Final = (Taint(key=names.TAINT_DRAINING, effect="NoSchedule"), CORDON)
 """The taints of a node while the operator drains it."""
+CONTROL_PLANE_TAINTS: Final = (
+    "node-role.kubernetes.io/control-plane",  # kubeadm, Talos, Rancher
+    "node-role.kubernetes.io/master",  # OpenShift, and older releases of the others
+    "node-role.kubernetes.io/controlplane",  # RKE1
+    "node-role.kubernetes.io/controller",  # Typhoon
+    "node-role.kubernetes.io/etcd",  # Rancher, also on nodes that run the API server
+    "CriticalAddonsOnly",  # k3s and RKE2: https://docs.k3s.io/datastore/ha
+)
+"""Keys of the taints that Jobs and the Deployments in config/ tolerate, with any value and effect.
+
+A control plane node may be the only node that stays on. Node affinity keeps these pods off the machines of a pool.
+"""
 
 
 class TaintToleration(NamedTuple):
@@ -36,6 +49,16 @@ def parse_tolerations(entries: Iterable[PodToleration]) -> tuple[TaintToleration
     return tuple(
         TaintToleration(entry.key, entry.value if entry.operator in {"", "Equal"} else None, entry.effect)
         for entry in entries
+    )
+
+
+def accepts_own_pods(node: CoreNode) -> bool:
+    """Return whether the node is outside all pools and can start the operator or a Job with default tolerations."""
+    return (
+        node.is_ready
+        and not node.spec.unschedulable
+        and node.metadata.labels.keys().isdisjoint(names.POOL_NODE_LABELS)
+        and all(taint.effect == "PreferNoSchedule" or taint.key in CONTROL_PLANE_TAINTS for taint in node.spec.taints)
     )
 
 

@@ -7,6 +7,7 @@ import subprocess
 
 import pytest
 import yaml
+from control_plane_taints import assert_runs_only_on_servers_that_stay_on
 from doc_snippets import DOCS, code_blocks
 from installed.cluster import OPERATOR_NAMESPACE, ROOT, kubectl
 from installed.helm import CHART
@@ -16,6 +17,7 @@ from homelab_autoscaler import package_version
 from homelab_autoscaler.install.permissions import HOME_ASSISTANT_ACCOUNT, NO_SECRET, WEB_ACCOUNT, WEB_UI_SERVICE
 from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_objects
 from homelab_autoscaler.install.roles import AUTOSCALER, MANAGER, POOLS_NAMESPACE, WATCHER, InstallNamespaces
+from homelab_autoscaler.slot.tolerations import CONTROL_PLANE_TAINTS
 
 pytestmark = pytest.mark.chart
 
@@ -29,6 +31,7 @@ OPTIONS = {
 ALL_OPTION_VALUES = [value for values in OPTIONS.values() for value in values]
 HTTP_ROUTE = "webUI.enabled=true,webUI.httpRoute.enabled=true,webUI.httpRoute.host=machines.lan"
 GATEWAY = "webUI.httpRoute.parentRefs[0].name=gateway"
+AUTOSCALER_TAGS = yaml.safe_load((CHART / "cluster-autoscaler-tags.yaml").read_text())
 BRIDGE_IN_ALL_NAMESPACES = "components/home-assistant-all-namespaces"
 DEFAULT_FOLDERS = [
     entry.removeprefix("../")
@@ -278,6 +281,16 @@ def test_watcher_has_only_the_host_network_and_two_capabilities(render):
     assert re.findall(r'"(host[A-Z]\w*|volumes|ports)"', json.dumps(pod)) == ["hostNetwork"]
 
 
+def test_all_pods_but_the_agent_run_on_tainted_servers_and_on_no_machine_of_a_pool(render):
+    pods = pod_specs(render(*ALL_OPTION_VALUES))
+    del pods["reclaim-agent"]
+    assert {MANAGER, AUTOSCALER, WATCHER, HOME_ASSISTANT_ACCOUNT, f"{MANAGER}-uninstall-check"} <= pods.keys()
+    for pod in pods.values():
+        assert_runs_only_on_servers_that_stay_on(pod)
+        # The operator assumes these tolerations when it decides whether its own node can be reclaimed.
+        assert pod["tolerations"] == [{"key": key, "operator": "Exists"} for key in CONTROL_PLANE_TAINTS]
+
+
 def test_watcher_is_installed_only_if_enabled(render):
     manifests = objects(*render(*(value for value in ALL_OPTION_VALUES if "wakeOnConnection" not in value)))
     assert [key for key in manifests if WATCHER in str(key)] == []
@@ -320,10 +333,11 @@ def test_duplicate_label_is_rendered_once(render):
 @pytest.mark.parametrize(
     ("minor", "tag", "version_specific_resources"),
     [
-        ("31", "v1.31.0", set()),
-        ("1.32", "v1.32.1", {"volumeattachments"}),
-        ("34", "v1.34.1", {"volumeattachments"}),
-        ("36", "v1.36.0", {"volumeattachments", "resourceslices"}),
+        ("31", AUTOSCALER_TAGS["31"], set()),
+        ("1.32", AUTOSCALER_TAGS["32"], {"volumeattachments"}),
+        ("34", AUTOSCALER_TAGS["34"], {"volumeattachments"}),
+        ("36", AUTOSCALER_TAGS["36"], {"volumeattachments", "resourceslices"}),
+        ("99", AUTOSCALER_TAGS[max(AUTOSCALER_TAGS)], {"volumeattachments", "resourceslices"}),
     ],
 )
 def test_autoscaler_image_and_rbac_match_kubernetes_version(render, minor, tag, version_specific_resources):
@@ -334,8 +348,16 @@ def test_autoscaler_image_and_rbac_match_kubernetes_version(render, minor, tag, 
     assert granted & {"volumeattachments", "resourceslices"} == version_specific_resources
 
 
-@pytest.mark.parametrize(("version", "tag"), [("v1.34.3+k3s1", "v1.34.1"), ("v1.33.5-eks-113cf36", "v1.33.0")])
-def test_autoscaler_version_defaults_to_cluster_version(version, tag):
+def test_every_kubernetes_version_up_to_the_newest_has_an_autoscaler_tag_of_that_version():
+    assert list(AUTOSCALER_TAGS) == [str(minor) for minor in range(29, int(max(AUTOSCALER_TAGS)) + 1)]
+    assert all(re.fullmatch(rf"v1\.{minor}\.\d+", tag) for minor, tag in AUTOSCALER_TAGS.items())
+
+
+@pytest.mark.parametrize(
+    ("version", "minor"), [("v1.34.3+k3s1", "34"), ("v1.33.5-eks-113cf36", "33"), ("v1.99.0", max(AUTOSCALER_TAGS))]
+)
+def test_autoscaler_version_defaults_to_cluster_version(version, minor):
+    tag = AUTOSCALER_TAGS[minor]
     flags = ["--set=clusterAutoscaler.enabled=true,crds.enabled=false", f"--kube-version={version}"]
     assert f"/cluster-autoscaler:{tag}" in subprocess.check_output(["helm", "template", CHART, *flags], text=True)
 

@@ -35,8 +35,9 @@
 {{- define "homelab-autoscaler.clusterAutoscaler.image" -}}
 {{- $image := .Values.clusterAutoscaler.image }}
 {{- $minor := include "homelab-autoscaler.clusterAutoscaler.minor" . }}
-{{- $first := get (.Files.Get "cluster-autoscaler-tags.yaml" | fromYaml) $minor | default (printf "v1.%s.0" $minor) }}
-{{- $image.repository }}:{{ $image.tag | default $first }}{{ with $image.digest }}@{{ . }}{{ end }}
+{{- $tags := .Files.Get "cluster-autoscaler-tags.yaml" | fromYaml }}
+{{- $known := get $tags $minor | default (get $tags (keys $tags | sortAlpha | last)) }}
+{{- $image.repository }}:{{ $image.tag | default $known }}{{ with $image.digest }}@{{ . }}{{ end }}
 {{- end }}
 
 {{- /* The values of a repeatable flag in extraArgs, as a JSON list. The argument is (list CONTEXT FLAG). */}}

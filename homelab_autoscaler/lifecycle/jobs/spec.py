@@ -23,6 +23,7 @@ from homelab_autoscaler.slot.job_identity import (
     LIFECYCLE_JOB_TYPES,
 )
 from homelab_autoscaler.slot.pod_policy import TOKEN_DIRECTORY, token_not_mounted_reason
+from homelab_autoscaler.slot.tolerations import CONTROL_PLANE_TAINTS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -43,11 +44,7 @@ _MAX_EXCLUDED_NODES: Final = 256
 _NODE_NAME_PATTERN: Final = re.compile(DNS_SUBDOMAIN_PATTERN)
 """A DNS subdomain name (RFC 1123), as Kubernetes requires for Nodes."""
 _MAX_NODE_NAME_LENGTH: Final = 253
-_CONTROL_PLANE_TOLERATIONS: Final = tuple(
-    {"key": key, "operator": "Exists", "effect": effect}
-    for key in names.CONTROL_PLANE_LABELS
-    for effect in ("NoSchedule", "NoExecute")
-)
+_CONTROL_PLANE_TOLERATIONS: Final = tuple({"key": key, "operator": "Exists"} for key in CONTROL_PLANE_TAINTS)
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 import pytest
+from control_plane_taints import TAINTS_BY_DISTRIBUTION
 from virtual.request_hooks import RequestHook
 
 from homelab_api import names
@@ -51,7 +52,9 @@ def run_operator_on_machine(cluster):
 
 @pytest.mark.exhaustive
 @pytest.mark.usefixtures("claim")
-def test_operator_deletes_its_own_pod_last_when_its_node_is_reclaimed(cluster):
+@pytest.mark.parametrize("distribution", ["kubeadm", "k3s"])
+def test_operator_deletes_its_own_pod_last_when_its_node_is_reclaimed(cluster, distribution):
+    patch_node(cluster, "host", spec={"taints": TAINTS_BY_DISTRIBUTION[distribution]})
     run_operator_on_machine(cluster)
     create_pod(cluster, "work", stop_seconds=5)
     RequestHook(

@@ -56,7 +56,8 @@ def autoscaler_image(env: Environment, cluster: KubectlCluster) -> str:
     """Return E2E_AUTOSCALER_IMAGE, or the chart's Cluster Autoscaler image for this Kubernetes version."""
     minor = cluster.minor_version()
     repository = yaml.safe_load((CHART / "values.yaml").read_text())["clusterAutoscaler"]["image"]["repository"]
-    tag = yaml.safe_load((CHART / "cluster-autoscaler-tags.yaml").read_text()).get(str(minor), f"v1.{minor}.0")
+    tags = yaml.safe_load((CHART / "cluster-autoscaler-tags.yaml").read_text())
+    tag = tags.get(str(minor), tags[max(tags)])
     return env.autoscaler_image or f"{repository}:{tag}"
 
 

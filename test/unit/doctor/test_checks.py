@@ -5,6 +5,7 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 import pytest
+from control_plane_taints import TAINTS_BY_DISTRIBUTION
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Lease, Pod
@@ -134,6 +135,12 @@ def healthy(bundle):
 
 def findings(inputs, check):
     return [entry for entry in run_checks(inputs) if entry.check is check and entry.status is not CheckOutcome.PASS]
+
+
+@pytest.mark.parametrize("distribution", TAINTS_BY_DISTRIBUTION)
+def test_tainted_server_can_run_jobs(healthy, distribution):
+    nodes = (healthy.nodes[0], node("server", taints=TAINTS_BY_DISTRIBUTION[distribution]))
+    assert findings(replace(healthy, nodes=nodes), DoctorCheck.JOB_PLACEMENT) == []
 
 
 def test_healthy_cluster_passes_every_check(healthy):

@@ -1,4 +1,5 @@
 import pytest
+from control_plane_taints import TAINTS_BY_DISTRIBUTION, assert_runs_only_on_servers_that_stay_on, fits
 from harness.builders import timestamp_at
 
 from homelab_api import names
@@ -93,6 +94,13 @@ def test_pod_avoids_pool_nodes_and_is_not_safe_to_evict(make):
         ["node-worker-01", "node-worker-02"],
     )
     assert template["metadata"]["annotations"][names.ANNOTATION_SAFE_TO_EVICT] == "false"
+
+
+def test_pod_runs_on_a_tainted_server_unless_a_slot_names_it(make):
+    pod = build_startup_job(make)["spec"]["template"]["spec"]
+    assert_runs_only_on_servers_that_stay_on(pod)
+    for name in ("node-worker-01", "node-worker-02"):
+        assert not fits(pod, TAINTS_BY_DISTRIBUTION["k3s"], name)
 
 
 def node_exclusions(template):
