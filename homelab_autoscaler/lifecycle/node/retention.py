@@ -48,6 +48,10 @@ _LOCAL_DRIVERS: Final = (
 """CSI drivers that store data on their nodes. Other such drivers are recognized by their topology keys."""
 _CEPH_DAEMONS: Final = "app in (rook-ceph-osd,rook-ceph-mon)"
 """Selects the pods with which Rook stores data on a node. They need neither a volume nor a driver of their own."""
+_DISTRIBUTION_FINALIZERS: Final = frozenset(
+    f"wrangler.cattle.io/{name}" for name in ("node", "managed-etcd-controller", "cisnetworkpolicy-node")
+)
+"""Finalizers that k3s and RKE2 add to every Node. `nodeObjects: Auto` keeps such a Node, even without storage."""
 _SHARED_LABEL_NAMES: Final = frozenset({"zone", "region", "os", "arch"})
 """The last part of label keys that many nodes share. Any other key may single out one node."""
 _DRIVER_STARTUP_TIME: Final = timedelta(minutes=10)
@@ -79,6 +83,8 @@ class NodeRetention:
             return False  # A kubelet that resumes never registers again.
         if _policy(snapshot) is NodeObjects.DELETE:
             return True
+        if _distribution_finalizer(node):
+            return False
         return stored_finding(snapshot) is None and self._inspect(snapshot.slot, node, max_list_age=0) is None
 
     def assess(self, snapshot: SlotSnapshot) -> LocalStorage | None:
@@ -155,7 +161,12 @@ class NodeRetention:
 
 
 def _describe_finalizer(node: CoreNode, _max_list_age: float) -> str:
-    return f"the node has the finalizer {node.metadata.finalizers[0]}" if node.metadata.finalizers else ""
+    name = next((name for name in node.metadata.finalizers if name not in _DISTRIBUTION_FINALIZERS), "")
+    return name and f"the node has the finalizer {name}"
+
+
+def _distribution_finalizer(node: CoreNode | None) -> str:
+    return max(_DISTRIBUTION_FINALIZERS.intersection(node.metadata.finalizers), default="") if node else ""
 
 
 def _may_be_suspended(snapshot: SlotSnapshot) -> bool:
@@ -267,8 +278,12 @@ def _configured_reason(snapshot: SlotSnapshot) -> tuple[str, str] | None:
 def node_kept_condition(snapshot: SlotSnapshot, finding: LocalStorage | None) -> Condition:
     """Return the slot's `NodeKept` condition for a result of `assess`."""
     kept = _configured_reason(snapshot)
-    if finding is not None and kept is None and _policy(snapshot) is NodeObjects.AUTO:
-        kept = finding.reason, finding.detail
+    if kept is None and _policy(snapshot) is NodeObjects.AUTO:
+        has_storage = finding is not None and finding.reason is not StorageReason.UNKNOWN
+        if not has_storage and (finalizer := _distribution_finalizer(snapshot.node)):
+            kept = "DistributionFinalizer", f"k3s and RKE2 add the finalizer {finalizer} to every node"
+        elif finding is not None:
+            kept = finding.reason, finding.detail
     if kept is not None:
         reason, clause = kept
         return new_condition(SlotCondition.NODE_KEPT, True, reason, _KEPT + clause)

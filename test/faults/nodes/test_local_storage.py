@@ -1,5 +1,7 @@
 """Which Node objects are kept while their machine is off."""
 
+from dataclasses import replace
+
 import pytest
 from virtual.denials import RBAC_DENIAL, RequestDenier, RequestPattern
 from virtual.pending_pods import NEVER_SCHEDULED, create_pending_pod
@@ -9,6 +11,7 @@ from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.remembered_node import LocalStorage, RememberedNode, StorageReason
 
 pytestmark = pytest.mark.faults
 
@@ -16,7 +19,11 @@ LOCAL, NETWORK = {"local": {"path": "/data"}}, {"csi": {"driver": "nfs.csi.k8s.i
 
 
 def add_finalizer(cluster):
-    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"metadata": {"finalizers": ["topolvm.io/node"]}}))
+    set_finalizers(cluster, [*cluster.node().metadata.finalizers, "topolvm.io/node"])
+
+
+def set_finalizers(cluster, finalizers):
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"metadata": {"finalizers": finalizers}}))
 
 
 def add_volume(
@@ -112,6 +119,51 @@ def test_pool_setting_overrides_storage(cluster, setting, add_storage, expected)
     add_storage(cluster)
     power_off(cluster, claim)
     assert outcome(cluster) == expected
+
+
+# The OnRemove handlers in pkg/node/controller.go and pkg/etcd/member_controller.go of https://github.com/k3s-io/k3s
+K3S_FINALIZERS = ["wrangler.cattle.io/node", "wrangler.cattle.io/managed-etcd-controller"]
+
+
+@pytest.mark.matrix
+@pytest.mark.parametrize(
+    ("setting", "add_storage", "expected"),
+    [
+        ("Auto", lambda _: None, (True, "DistributionFinalizer")),
+        ("Auto", lambda c: deny_reads(c, ".*/csinodes/.*"), (True, "DistributionFinalizer")),
+        ("Auto", add_volume, (True, "PinnedVolume")),
+        ("Auto", add_finalizer, (True, "Finalizer")),
+        ("Delete", lambda _: None, (False, "PoolSetting")),
+        ("Delete", add_volume, (False, "DeletedDespiteStorage")),
+        ("Delete", add_finalizer, (False, "DeletedDespiteStorage")),
+    ],
+)
+def test_finalizers_of_k3s_keep_the_node_and_neither_indicate_nor_hide_storage(cluster, setting, add_storage, expected):
+    cluster.apply_group(nodeObjects=setting)
+    claim = boot(cluster)
+    set_finalizers(cluster, K3S_FINALIZERS)
+    add_storage(cluster)
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: cluster.power() == "off", step=5)
+    cluster.run(5)
+    if cluster.node().deleting:
+        set_finalizers(cluster, None)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", step=5)
+    assert outcome(cluster) == expected
+
+
+@pytest.mark.exhaustive
+def test_k3s_finalizer_that_is_stored_as_storage_gets_its_own_reason_at_the_next_boot(cluster):
+    claim = boot(cluster)
+    set_finalizers(cluster, K3S_FINALIZERS)
+    power_off(cluster, claim)
+    stored = LocalStorage(StorageReason.FINALIZER, f"the node has the finalizer {K3S_FINALIZERS[0]}")
+    record = replace(RememberedNode.read(cluster.slot()), local_storage=stored)
+    cluster.annotate(cluster.slot(), record.changes_to(cluster.slot()))
+    cluster.run(5)
+    assert outcome(cluster) == (True, "Finalizer")
+    power_off(cluster, boot(cluster))
+    assert outcome(cluster) == (True, "DistributionFinalizer")
 
 
 @pytest.mark.slow
