@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING
 
 from cluster import SLOTS, Cluster, CommandError, output_of
 from image.build import ENGINES, ROOT, check_platform, parse_platforms, project_version, run, working_engine
-from publish import NAME, build_all, create_argument_parser, parse_registry, push_image
+from publish import HTTP_FIX, HTTP_GUIDE, NAME, build_all, create_argument_parser, parse_registry, push_image
 
 if TYPE_CHECKING:
     import argparse
@@ -142,7 +142,7 @@ def check_registry(registry: str, *, insecure: bool) -> None:
     if connection_error(f"http://{host}/v2/"):
         sys.exit(f'Cannot reach the registry {host}: {error}. Start it, or correct REGISTRY "{registry}".')
     if not insecure:
-        sys.exit(f"The registry {host} uses HTTP instead of HTTPS. If you trust the network, add INSECURE=1.")
+        sys.exit(f"The registry {host} uses HTTP instead of HTTPS. If you trust the network, {HTTP_FIX}")
 
 
 class Release:
@@ -211,7 +211,7 @@ class Release:
             raise RolloutError(
                 f"The node {node} cannot pull the image: {waiting.get('message', waiting['reason'])}\n"
                 "Check that the nodes can reach REGISTRY under this name. If it uses HTTP or a private CA, allow that "
-                f"in their container runtime. If it needs a login, create a pull Secret in {NAMESPACE} "
+                f"in their container runtime ({HTTP_GUIDE}). If it needs a login, create a pull Secret in {NAMESPACE} "
                 "and in the pools' namespace, and add HELM_FLAGS='--set imagePullSecrets[0].name=SECRET'."
             )
         if waiting.get("reason") == "CrashLoopBackOff":
@@ -229,7 +229,8 @@ class Release:
             if condition.get("reason") == "Unschedulable" and seconds > SCHEDULING_TIMEOUT:
                 raise RolloutError(
                     f"The operator fits on no node: {condition['message']}\n"
-                    "It needs a node that is in no pool. If that node has taints, set `tolerations` in HELM_FLAGS."
+                    "It needs a node that is in no pool. If that node has other taints than those of a "
+                    "control plane, set `tolerations` in HELM_FLAGS."
                 )
 
     def _restore(self, revisions: list[int]) -> str:

@@ -26,7 +26,9 @@ NAME = "homelab-autoscaler"
 CHARTS = (NAME, "homelab-pools")
 _REGISTRY = re.compile(r"(localhost(:\d+)?|[\w-]+(\.[\w-]+)+(:\d+)?|[\w-]+:\d+)(/[a-z0-9][\w.-]*)*")
 """A host and an optional path. Container tools take a first part without a dot or port for a Docker Hub user."""
-_PUSH_HINT = "Check REGISTRY and log in to the registry. If it uses HTTP, add INSECURE=1 (see docs/guides/image.md)."
+HTTP_GUIDE = "docs/guides/image.md#a-registry-that-uses-http"
+HTTP_FIX = f"add INSECURE=1, and allow HTTP for the registry on the nodes. See {HTTP_GUIDE}."
+_PUSH_HINT = f"Check REGISTRY and log in to the registry. If it uses HTTP, {HTTP_FIX}"
 
 
 def build_all(engine: str, image: str, platforms: list[str], flags: list[str]) -> list[str]:
@@ -126,7 +128,7 @@ def parse_registry(value: str, target: str) -> str:
     if not _REGISTRY.fullmatch(registry):
         sys.exit(
             f'REGISTRY "{registry}" is not a registry host with an optional path. For example, run '
-            f"`make {target} REGISTRY=registry.example/me`. If the registry uses HTTP, add INSECURE=1."
+            f"`make {target} REGISTRY=registry.example/me`. If the registry uses HTTP, {HTTP_FIX}"
         )
     return registry
 
@@ -182,6 +184,8 @@ def main() -> None:
             sign(references, sbom, options.sign, insecure=options.insecure)
 
     print("\nPublished and signed:" if options.sign else "\nPublished:", *references, sep="\n  ")
+    if options.insecure:
+        print(f"\nThe nodes can pull the image only if they allow HTTP for the registry. See {HTTP_GUIDE}.")
     source = " ".join([f"oci://{charts}/{NAME} --version {version}", *plain_http])
     print(
         f"\nInstall with:\n  helm install {NAME} {source}"

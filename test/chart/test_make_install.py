@@ -5,6 +5,7 @@ import gzip
 import importlib
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -106,6 +107,12 @@ def test_all_missing_programs_are_named_at_once(programs, script):
     assert names == ["helm", "pipx", "Docker,"]
 
 
+def test_hint_for_http_links_to_the_settings_of_the_nodes(script):
+    page, heading = re.search(r"on the nodes\. See (\S+)#([\w-]+)", script("--registry=http://127.0.0.1")).groups()
+    section = (ROOT / page).read_text().lower().split(f"## {heading.replace('-', ' ')}\n")[1].partition("\n## ")[0]
+    assert all(setting in section for setting in ("registries.yaml", "registrymirrorconfig", "hosts.toml"))
+
+
 def test_old_helm_is_rejected(programs, script):
     (programs / "helm").unlink()
     (programs / "helm").write_text("#!/bin/sh\necho v3.9.4+gdbc6d8e")
@@ -128,7 +135,7 @@ def test_a_release_is_built_only_after_the_registry_and_values_are_checked(scrip
     create_node("amd64")
     outputs = {
         "Cannot reach the registry": script(f"--registry=127.0.0.1:{free_port()}", "--insecure"),
-        "add INSECURE=1": script(registry),
+        "add INSECURE=1, and allow HTTP for the registry on the nodes": script(registry),
         "dryRn": script(registry, "--insecure", HELM_FLAGS="--set dryRn=true"),
     }
     for expected, output in outputs.items():
