@@ -27,13 +27,14 @@ from homelab_autoscaler.provider.options import autoscaling_options, has_autosca
 from homelab_autoscaler.provider.pricing import node_price, pod_price
 from homelab_autoscaler.provider.scale import to_call_error
 from homelab_autoscaler.provider.state.pool import NodeRef
-from homelab_autoscaler.provider.template import gpu_label, gpu_types, template_node
+from homelab_autoscaler.provider.template import gpu_label, gpu_resources, gpu_types, template_node
 from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.runtime.errors import ApiError
 from homelab_autoscaler.runtime.isolation import SkipOnError
+from homelab_autoscaler.schedule.backend.capi.discovery import server_version
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterator, Sequence
 
     from google.protobuf.message import Message
 
@@ -65,7 +66,7 @@ class CloudProviderService:
     which makes the autoscaler skip its loop safely. The three scaling calls use the API server directly.
 
     Args:
-        client: The API client. Only `Refresh` uses it.
+        client: The API client. Only `Refresh` and, to read the version of Kubernetes, the GPU calls use it.
         state: Answers reads.
         scaler: Performs writes.
         metrics: Records every call.
@@ -248,7 +249,7 @@ class CloudProviderService:
     def GPULabel(self, _request: pb.GPULabelRequest, context: grpc.ServicerContext) -> pb.GPULabelResponse:
         """Return the label that identifies GPU nodes in the groups' templates."""
         return self._handle_call(
-            "GPULabel", context, lambda: pb.GPULabelResponse(label=gpu_label(self._template_nodes()))
+            "GPULabel", context, lambda: pb.GPULabelResponse(label=gpu_label(*self._templates_and_gpus()))
         )
 
     def GetAvailableGPUTypes(
@@ -258,7 +259,7 @@ class CloudProviderService:
 
         def respond() -> pb.GetAvailableGPUTypesResponse:
             return pb.GetAvailableGPUTypesResponse(
-                gpuTypes={name: AnyMessage() for name in gpu_types(self._template_nodes())}
+                gpuTypes={name: AnyMessage() for name in gpu_types(*self._templates_and_gpus())}
             )
 
         return self._handle_call("GetAvailableGPUTypes", context, respond)
@@ -285,12 +286,16 @@ class CloudProviderService:
             self.warn(group_id, reason, error.message)
             raise
 
-    def _template_nodes(self) -> list[corenode_pb2.Node]:
+    def _templates_and_gpus(self) -> tuple[list[corenode_pb2.Node], Sequence[str]]:
         nodes = []
         for view in self._state.views():
             with SkipOnError(view.group, "the GPU types"):
                 nodes.append(_template(view))
-        return nodes
+        try:
+            with time_limit(self._clock, self._call_timeout):
+                return nodes, gpu_resources(nodes, partial(server_version, self._client, self._clock))
+        except ApiError as error:  # The autoscaler asks again after an error, but keeps a response until it restarts.
+            raise to_call_error("cannot read the version of Kubernetes", error) from error
 
     def _handle_call[M: Message](self, method: str, context: grpc.ServicerContext, respond: Callable[[], M]) -> M:
         """Run `respond`, record metrics and convert errors to gRPC status codes."""

@@ -4,7 +4,8 @@ Every group must have a valid template. One unusable template stops the autoscal
 response without a node crashes the autoscaler. See docs/design/provider.md.
 """
 
-from typing import TYPE_CHECKING
+import re
+from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.externalgrpc import corenode_pb2 as pb
@@ -20,10 +21,15 @@ from homelab_autoscaler.slot.node_slots import node_slots
 from homelab_autoscaler.slot.remembered_node import RememberedNode
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
+    from collections.abc import Callable, Iterable, Mapping, Sequence
 
     from homelab_api.core import CoreNode, Taint
     from homelab_api.v2alpha1 import Group, Node
+
+# The resources that the autoscaler counts as GPUs. It has no option to add others. See `GPUVendorResourceNames` in
+# https://github.com/kubernetes/autoscaler/blob/cluster-autoscaler-1.35.0/cluster-autoscaler/utils/gpu/gpu.go.
+_GPUS: Final = ("nvidia.com/gpu", "microsoft.com/directx")
+_GPUS_SINCE_1_35: Final = ("amd.com/gpu", "gpu.intel.com/xe", "habana.ai/gaudi")
 
 
 def template_node(group: Group, slots: Sequence[Node], nodes: Sequence[CoreNode]) -> pb.Node:
@@ -176,17 +182,31 @@ def _to_taint_message(taint: Taint) -> pb.Taint:
     return pb.Taint(key=taint.key, value=taint.value or "", effect=taint.effect)
 
 
-def gpu_label(templates: Iterable[pb.Node]) -> str:
+def gpu_resources(templates: Iterable[pb.Node], read_version: Callable[[], str]) -> Sequence[str]:
+    """Return the resources to count as GPUs in these templates, which are those that the autoscaler knows.
+
+    Args:
+        templates: The templates of all groups.
+        read_version: Returns the version of Kubernetes, whose minor version the autoscaler shares, such as `v1.35.1`.
+            It is called only if the result depends on it.
+    """
+    if not any(_has_gpu(template, _GPUS_SINCE_1_35) for template in templates):
+        return _GPUS
+    version = tuple(map(int, re.findall(r"\d+", read_version())[:2]))
+    return (*_GPUS, *_GPUS_SINCE_1_35) if version >= (1, 35) else _GPUS
+
+
+def gpu_label(templates: Iterable[pb.Node], resources: Sequence[str] = _GPUS) -> str:
     """Return the label that identifies GPU nodes, or "" if there is none.
 
-    It is a label that contains "gpu" or "accelerator" and is set on exactly the templates with a GPU. Other templates
-    must not have it, because the autoscaler treats a node with this label and no allocatable GPU as permanently
-    unready. The GPU's product name is preferred, and otherwise the first label by name.
+    It is a label that contains "gpu" or "accelerator" and is set on exactly the templates with one of `resources`.
+    Other templates must not have it, because the autoscaler treats a node with this label and none of those resources
+    as permanently unready. The GPU's product name is preferred, and otherwise the first label by name.
     """
     with_gpu: list[Mapping[str, str]] = []
     without_gpu: list[Mapping[str, str]] = []
     for template in templates:
-        (with_gpu if _has_gpu(template) else without_gpu).append(template.metadata.labels)
+        (with_gpu if _has_gpu(template, resources) else without_gpu).append(template.metadata.labels)
     if not with_gpu:
         return ""
     exclusive = set(with_gpu[0]).intersection(*with_gpu[1:]).difference(*without_gpu)
@@ -194,15 +214,12 @@ def gpu_label(templates: Iterable[pb.Node]) -> str:
     return min(candidates, key=lambda key: (not key.endswith(".product"), key), default="")
 
 
-def gpu_types(templates: Sequence[pb.Node]) -> list[str]:
+def gpu_types(templates: Sequence[pb.Node], resources: Sequence[str] = _GPUS) -> list[str]:
     """Return the sorted values of the GPU label across all templates."""
-    label = gpu_label(templates)
-    return sorted({template.metadata.labels[label] for template in templates if _has_gpu(template)}) if label else []
+    label = gpu_label(templates, resources)
+    return sorted({template.metadata.labels[label] for template in templates if label in template.metadata.labels})
 
 
-def _has_gpu(template: pb.Node) -> bool:
-    """Return whether the template has a GPU extended resource, such as `nvidia.com/gpu`."""
-    resources = template.status.allocatable.items()
-    return any(
-        "/" in name and "gpu" in name.lower() and parse_quantity(amount.string) > 0 for name, amount in resources
-    )
+def _has_gpu(template: pb.Node, resources: Iterable[str]) -> bool:
+    allocatable = template.status.allocatable
+    return any(name in allocatable and parse_quantity(allocatable[name].string) > 0 for name in resources)

@@ -22,6 +22,14 @@ if TYPE_CHECKING:
     from homelab_simulation.autoscaler.options import Generation
     from homelab_simulation.autoscaler.provider_client import GroupOptions, InstanceInfo, NodeGroup
 
+_GPU_RESOURCES: Final = (
+    "nvidia.com/gpu",
+    "microsoft.com/directx",
+    "amd.com/gpu",
+    "gpu.intel.com/xe",
+    "habana.ai/gaudi",
+)
+"""As in Cluster Autoscaler 1.35 and later."""
 TO_BE_DELETED_TAINT: Final = "ToBeDeletedByClusterAutoscaler"
 DELETION_CANDIDATE_TAINT: Final = "DeletionCandidateOfClusterAutoscaler"
 SCALE_DOWN_DISABLED: Final = "cluster-autoscaler.kubernetes.io/scale-down-disabled"
@@ -121,7 +129,7 @@ def is_ready(node: JsonObject, startup_taints: Iterable[str], gpu_label: str = "
         return False
     if gpu_label and gpu_label in objects.labels(node):
         allocatable = objects.status(node).get("allocatable") or {}
-        return any("gpu" in name and str(amount) != "0" for name, amount in allocatable.items())
+        return any(str(allocatable.get(name, 0)) != "0" for name in _GPU_RESOURCES)
     return True
 
 

@@ -1,9 +1,14 @@
+from types import SimpleNamespace
+from unittest.mock import Mock
+
 import pytest
 
 from homelab_api import names
+from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.provider.errors import CallError, ErrorCode
 from homelab_autoscaler.provider.pricing import node_price, pod_price
+from homelab_autoscaler.provider.service import CloudProviderService
 from homelab_autoscaler.provider.template import gpu_label, gpu_types, template_node
 
 
@@ -79,6 +84,39 @@ def test_gpu_label_comes_from_templates_with_a_gpu():
     ]
     assert gpu_label(groups) == "nvidia.com/gpu.product"
     assert gpu_types(groups) == ["RTX-3090", "T4"]
+
+
+@pytest.mark.parametrize(
+    ("resource", "version", "is_gpu"),
+    [
+        ("nvidia.com/gpu", "v1.30.3", True),
+        ("microsoft.com/directx", "v1.30.3", True),
+        ("amd.com/gpu", "v1.33.4+k3s1", False),
+        ("amd.com/gpu", "", False),
+        ("amd.com/gpu", "v1.35.0+k3s1", True),
+        ("gpu.intel.com/xe", "v1.34.3", False),
+        ("gpu.intel.com/xe", "v1.36.2", True),
+        ("habana.ai/gaudi", "v1.36.2", True),
+        ("gpu.intel.com/i915", "v1.36.2", False),
+        ("nvidia.com/gpu.shared", "v1.36.2", False),
+        ("nvidia.com/mig-1g.5gb", "v1.36.2", False),
+    ],
+)
+def test_gpu_label_is_offered_only_for_resources_that_the_autoscaler_knows(env, resource, version, is_gpu):
+    env.group(template={"capacity": {resource: "1"}, "labels": {"gpu": "x"}})
+    env.slots(1)
+    reply = SimpleNamespace(status=200, body=f'{{"gitVersion": "{version}"}}', close=lambda: None)
+    client = SimpleNamespace(transport=SimpleNamespace(request=lambda *_, **__: reply))
+    service = CloudProviderService(client, env.pool, env.scaler, Mock(), Mock(), clock=env.clock)
+    label = service.GPULabel(pb.GPULabelRequest(), Mock()).label
+    types = list(service.GetAvailableGPUTypes(pb.GetAvailableGPUTypesRequest(), Mock()).gpuTypes)
+    assert (label, types) == (("gpu", ["x"]) if is_gpu else ("", []))
+
+
+def test_label_shared_with_an_unknown_kind_of_gpu_is_not_the_gpu_label():
+    template = {"capacity": {"gpu.intel.com/i915": "1"}, "labels": {"gpu": "intel"}}
+    intel = template_node(Group.from_json({"metadata": {"name": "intel"}, "spec": {"template": template}}), [], [])
+    assert gpu_label([gpu_group("a", labels={"gpu": "nvidia"}), intel]) == ""
 
 
 def test_label_shared_with_non_gpu_groups_is_not_the_gpu_label():
