@@ -81,8 +81,10 @@ class Constants(BaseModel):
     """Interval for reading a UPS."""
     machine_poll: float = 1.0
     """Interval of a slot's `spec.probe` during a boot. It is 10 times longer while on, and 60 times while off."""
+    wake_batch_idle: float = 0.15
+    """How long to wait for another pending pod before machines are woken."""
     wake_batch_window: float = 0.5
-    """How long to collect pending pods before machines are woken."""
+    """Longest time to collect pending pods that keep arriving."""
     wake_backoff: float = 1800.0
     """First pause after a boot that pods did not use. It doubles each time."""
     wake_backoff_max: float = 43200.0

@@ -32,8 +32,9 @@ from homelab_autoscaler.demand.freed_room import FreedRoom, RoomWait
 from homelab_autoscaler.demand.idle_claims import MIN_SIZE
 from homelab_autoscaler.demand.machine_needs import MachineNeeds
 from homelab_autoscaler.demand.pod_fit.choice import Choice, choose_machines
+from homelab_autoscaler.demand.pod_fit.devices import with_unknown_machines
 from homelab_autoscaler.demand.pod_fit.fit import why_unfit
-from homelab_autoscaler.demand.pod_fit.matching import PendingPod
+from homelab_autoscaler.demand.pod_fit.matching import Matcher, PendingPod
 from homelab_autoscaler.demand.pod_fit.packing import MachineOption
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
@@ -99,6 +100,7 @@ class WakePlan:
         abandoned: The claims of standalone machines that no pod needs, and that are not ready after the idle timeout.
         unmet: The pods that name or mount a machine that cannot be woken, each with a message.
         unknown: The pods that name an unknown slot, each with a message.
+        limit_message: See `Choice.limit_message`.
     """
 
     wakes: list[Wake] = field(default_factory=list)
@@ -110,6 +112,7 @@ class WakePlan:
     abandoned: list[NodeClaim] = field(default_factory=list)
     unmet: list[tuple[PodSummary, str]] = field(default_factory=list)
     unknown: list[tuple[PodSummary, str]] = field(default_factory=list)
+    limit_message: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -188,15 +191,10 @@ class WakePlanner:
             self._candidates.recheck(at)
         return waits
 
-    def plan(self, running_slot: Node | None = None) -> WakePlan:
-        """Return what to do for all pending pods and all pools.
-
-        Args:
-            running_slot: A slot whose machine counts as running and unclaimed, even if the view does not show that.
-        """
-        if running_slot is not None:
-            self._candidates.of(running_slot, is_running=True)
-        plan, choice = WakePlan(blockers=self._choice.blockers), self._choice
+    def plan(self) -> WakePlan:
+        """Return what to do for all pending pods and all pools."""
+        choice = self._choice
+        plan = WakePlan(blockers=choice.blockers, limit_message=choice.limit_message)
         for name, pods in choice.wake.items():
             entry = self._candidates.of(self._slots_by_name[name])
             request = NewClaim(
@@ -222,6 +220,22 @@ class WakePlanner:
         for group in self._pools:
             self._adjust_size(group, needs, plan)
         return plan
+
+    def waiting_pods(self, slot: Node, claim: NodeClaim | None) -> list[PodSummary]:
+        """Return the pods that wait for one machine that no pod names or mounts. Call this before `plan`.
+
+        Without a claim, the machine counts as running, even if the view does not show that. Each step of a drain asks
+        this, so the other machines are looked at only if a pod may use this one.
+        """
+        if self._view.group_of(slot) is None:
+            return []
+        alone = Matcher([self._machine(self._candidates.of(slot, is_running=claim is None))], ())
+        pending = (replace(entry, needs=with_unknown_machines(entry.needs, ())) for entry in self._unschedulable)
+        if not (any(map(alone.candidates, pending)) or self.needs.of_silent_node(slot)):
+            return []
+        plan = self.plan()
+        pods = [pod for pod, awaited in plan.waiting if claim and awaited.uid == claim.uid]
+        return pods + [pod for wake in plan.wakes if wake.slot.uid == slot.uid for pod in wake.pods]
 
     def blocked_pods(self, slot: Node, needs: MachineNeeds) -> list[str]:
         """Return the pods that cannot have the machine because of *off* or a closed schedule, as requesters."""

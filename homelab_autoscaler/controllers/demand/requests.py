@@ -71,12 +71,11 @@ class PodRequests:
         if view is None or snapshot.group is None or snapshot.group.spec.wake_on_demand is None:
             return ""
         planner = WakePlanner(view, self._trigger, inputs.settings, snapshot.now)
-        if blocking := planner.needs.blocking_pods(slot):
-            is_awaited = snapshot.is_running or any(not need.why_no_wake for need in planner.needs.of_slot(slot))
+        needs = planner.needs
+        if blocking := needs.blocking_pods(slot):
+            is_awaited = snapshot.is_running or any(not need.why_no_wake for need in needs.of_slot(slot))
             return blocking[0].pod.requester if is_awaited else ""
-        plan = planner.plan(running_slot=None if claim else slot)
-        pods = [pod for pod, awaited in plan.waiting if claim and awaited.uid == claim.uid]
-        pods += [pod for wake in plan.wakes if wake.slot.uid == slot.uid for pod in wake.pods]
+        pods = planner.waiting_pods(slot, claim)
         return pods[0].requester if pods else ""
 
     def _find_requester(self, inputs: RequestInput) -> str:

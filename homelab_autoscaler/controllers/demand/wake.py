@@ -15,6 +15,8 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, GroupCondition, Node, NodeClaim, WakeOnDemandStatus
 from homelab_autoscaler.claim.create import SlotUnavailableError
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
+from homelab_autoscaler.controllers.demand.batch import Batch
+from homelab_autoscaler.controllers.demand.throttle import PlanThrottle
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.group import write_group_status
 from homelab_autoscaler.controllers.mappers import pool_changed
@@ -54,10 +56,10 @@ log = structlog.get_logger(__name__)
 _NAME: Final = "wake"
 _REQUEST: Final = Request("", "all-pools")
 _SYNC_POLL_SECONDS: Final = 0.1
+_MIN_REQUEUE_SECONDS: Final = 0.01
 _NOT_READY_EVENT_SECONDS: Final = 3600.0
 _MAX_EVENTS_PER_BATCH: Final = 10
 """Keeps a flood of pending pods from filling the event queue, which all controllers share."""
-_WATCHING: Final = new_condition(GroupCondition.WAKE_ON_DEMAND_READY, True, "Watching")
 _own_status_changed = changed(lambda group: (group.status.wake_on_demand, group.status.conditions))
 
 
@@ -85,7 +87,8 @@ class WakeReconciler:
         self._enqueue_slot = enqueue_slot
         self._kinds: set[type[KubeObject]] = set()
         """The kinds in the last view. Empty if there was none."""
-        self._batch_ends_at: float | None = None
+        self._batch: Batch | None = None
+        self._throttle = PlanThrottle(deps.clock, deps.settings, interval=0, share=0.5)
         self._recorded: set[tuple[str, str, str]] = set()
         self._room_waits: Mapping[str, RoomWait] = {}
         self._earlier: set[tuple[str, str, str]] = set()
@@ -111,6 +114,8 @@ class WakeReconciler:
         The backoffs come first, so that no machine is woken while its wasted boots cannot be counted. Each later write
         is planned again from the stored objects, so a crash between two writes loses nothing.
         """
+        if wait := self._throttle.begin():
+            return Result(requeue_after=wait)
         deps, self._templates = self._deps, None
         self._has_standalone_slots = any(map(_needs_workloads, deps.cached.slots.list()))
         if not (self._has_standalone_slots or self._is_in_use()):
@@ -119,7 +124,7 @@ class WakeReconciler:
             self._write_status(None, None)
             return Result()
         self._workloads.start(_NAME, with_devices=True)
-        view = self._workloads.view()
+        seen_at, view = deps.clock.monotonic(), self._workloads.view()
         if view is None:
             return self._wait_for_view()
         if self._kinds != view.objects.keys():  # The DRA kinds can appear later.
@@ -128,17 +133,18 @@ class WakeReconciler:
         planner = WakePlanner(view, deps.options.wake_trigger, deps.settings, deps.clock.now(), self._room_waits)
         plan, self._room_waits = planner.plan(), planner.room_waits
         self._share_needs(view, planner)
+        self._throttle.end()
         self._store_records(view, planner.records)
         for claim in (*plan.cancels, *plan.abandoned):
             deps.claim_status.set_idle(claim, ENDED)  # The slot controller releases it unless it has another request.
-        delays = [deps.settings.idle_resync, *self._run_batch(plan)]
+        delays = [deps.settings.idle_resync, *self._run_batch(plan, seen_at)]
         pending = [pod for pod in view.unbound_pods if pod.state.unschedulable_since]
         uids = {pod.uid for pod in pending} | {pod.uid for pod, _ in (*plan.waiting, *plan.unmet)}
         self._earlier = {key for key in self._earlier if key[0] in uids}
         self._templates = {*map(template_key, pending), *(key for r in planner.records.values() for key in r.outcomes)}
         if planner.recheck_at is not None:
             delays.append((planner.recheck_at - deps.clock.now()).total_seconds())
-        return Result(requeue_after=max(_SYNC_POLL_SECONDS / 2, min(delays)))
+        return Result(requeue_after=max(_MIN_REQUEUE_SECONDS, min(delays)))
 
     def _is_in_use(self) -> bool:
         """Return whether a pool uses wake on demand, or a machine is still on because its pool did."""
@@ -180,17 +186,18 @@ class WakeReconciler:
                     )
                     deps.recorder.event(slot, "Warning", events.WAKE_BACKOFF, message)
 
-    def _run_batch(self, plan: WakePlan) -> list[float]:
+    def _run_batch(self, plan: WakePlan, seen_at: float) -> list[float]:
         """Wait for more pods before acting, so that a burst gets one plan. Return the delay of a requeue, if any."""
         deps, now = self._deps, self._deps.clock.monotonic()
         pod_events = list(self._pod_events(plan))
         self._recorded &= {event.key for event in pod_events}
         new_events = [event for event in pod_events if event.key not in self._recorded]
         if plan.wakes or new_events:
-            self._batch_ends_at = self._batch_ends_at or now + deps.settings.wake_batch_window
-            if now < self._batch_ends_at:
-                return [self._batch_ends_at - now]
-        self._batch_ends_at = None
+            self._batch = self._batch or Batch(deps.settings, seen_at)
+            pods = {pod.uid for wake in plan.wakes for pod in wake.pods} | {event.pod.uid for event in new_events}
+            if seen_at < (ends_at := self._batch.add(pods, seen_at)):
+                return [ends_at - now]
+        self._batch = None
         for wake in plan.wakes:
             try:
                 deps.claim_factory.create(wake.slot, wake.request, read_at=None)
@@ -198,12 +205,12 @@ class WakeReconciler:
                 log.info("could not wake machine", slot=wake.slot.name, error=str(error))
             except ApiError as error:  # A denial in one namespace must not block the pools of the others.
                 report_on(wake.slot, error)
-                self._batch_ends_at = now + deps.settings.retry_interval
+                self._batch = Batch(deps.settings, now, hold=deps.settings.retry_interval)
             else:
                 log.info("claimed machine", slot=wake.slot.name, requested_by=wake.request.requested_by)
         for event in new_events[:_MAX_EVENTS_PER_BATCH]:
             self._record(event)
-        self._write_status(_WATCHING, [pod.key for pod, _ in plan.unserved])
+        self._write_status(_ready_condition(plan), [pod.key for pod, _ in plan.unserved])
         return [deps.settings.requeue_delay] if plan.wakes or new_events[_MAX_EVENTS_PER_BATCH:] else []
 
     def _record(self, event: _PodEvent) -> None:
@@ -263,6 +270,11 @@ class WakeReconciler:
                 }
                 with suppress(NotFoundError):
                     write_group_status(deps, group, patch)
+
+
+def _ready_condition(plan: WakePlan) -> Condition:
+    reason = "TooManyPendingPods" if plan.limit_message else "Watching"
+    return new_condition(GroupCondition.WAKE_ON_DEMAND_READY, True, reason, plan.limit_message)
 
 
 def _needs_workloads(obj: KubeObject) -> bool:

@@ -42,13 +42,11 @@ class _PodIndex:
 
     def select(self, selector: Term) -> set[int]:
         """Return the pods that match. Only those with the selector's rarest label are examined."""
-        with_label = (
-            [i for value in entry.values for i in self._by_label.get((entry.key, value), ())]
-            for entry in selector
-            if entry.operator == "In"
-        )
-        examined: Iterable[int] = min(with_label, key=len, default=self._pods)
-        return {i for i in examined if matches(selector, _labels_of(self._pods[i]))}
+        choices: list[Collection[int]] = [self._pods]
+        for key, operator, values in selector:
+            if operator == "In":
+                choices.append([i for value in values for i in self._by_label.get((key, value), ())])
+        return {i for i in min(choices, key=len) if matches(selector, _labels_of(self._pods[i]))}
 
     @cached_property
     def _by_label(self) -> dict[tuple[str, str], list[int]]:
