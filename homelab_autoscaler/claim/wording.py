@@ -4,6 +4,8 @@ from typing import Final
 
 from homelab_api.v2alpha1 import ClaimPhase, Reason
 
+NOT_REQUESTED: Final = "not requested"
+"""The status message of a machine for which there is nothing else to report."""
 _NORMAL_ENDS: Final = frozenset({Reason.EMERGENCY_RECLAIM, Reason.SUPERSEDED, Reason.SLOT_DELETED})
 """The API stores these with the phase `failed`, although nothing went wrong."""
 _DESCRIPTIONS: Final[dict[str | None, str]] = {

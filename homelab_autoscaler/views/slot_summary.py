@@ -7,7 +7,7 @@ from homelab_api.conditions import find_condition, sanitize_message
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import DisplayStatus, NodeClaim, SlotCondition
 from homelab_autoscaler.claim.sources import describe_requester
-from homelab_autoscaler.lifecycle.status.display_status import NOT_REQUESTED
+from homelab_autoscaler.claim.wording import NOT_REQUESTED
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.settings import Settings

@@ -1,5 +1,8 @@
 """Opens the web UI's server for the `manager` command."""
 
+# The web UI is imported only if it is enabled, because loaded modules stay in memory.
+# ruff: noqa: PLC0415
+
 import re
 from dataclasses import dataclass
 from pathlib import Path
@@ -9,17 +12,12 @@ import structlog
 
 from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.runtime.http import format_address, parse_address
-from homelab_autoscaler.web.auth.base import UnsafeAddressError
-from homelab_autoscaler.web.auth.proxy import ProxyOptions
-from homelab_autoscaler.web.events import RecentEvents
-from homelab_autoscaler.web.routes import WebUI
-from homelab_autoscaler.web.server import Exposure, WebServer, serve_web_ui
-from homelab_autoscaler.web.source import DataSource
-from homelab_autoscaler.web.urls import DASHBOARD
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Manager
     from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.web.auth.proxy import ProxyOptions
+    from homelab_autoscaler.web.server import WebServer
 
 log = structlog.get_logger("homelab_autoscaler.manager")
 
@@ -43,6 +41,8 @@ def parse_proxy_flags(secret_file: str, user_header: str, groups_header: str) ->
     """
     if not secret_file:
         return None
+    from homelab_autoscaler.web.auth.proxy import ProxyOptions
+
     for flag, value, pattern, example in (
         ("--web-user-header", user_header, HEADER_PATTERN, "Remote-User"),
         ("--web-groups-header", groups_header, f"({HEADER_PATTERN})?", "Remote-Groups"),
@@ -70,6 +70,13 @@ def add_web_ui(manager: Manager, settings: Settings, flags: WebFlags, own_namesp
         UsageError: The web UI cannot be served securely at the address.
         OSError: The address cannot be bound.
     """
+    from homelab_autoscaler.web.auth.base import UnsafeAddressError
+    from homelab_autoscaler.web.events import RecentEvents
+    from homelab_autoscaler.web.routes import WebUI
+    from homelab_autoscaler.web.server import Exposure, serve_web_ui
+    from homelab_autoscaler.web.source import DataSource
+    from homelab_autoscaler.web.urls import DASHBOARD
+
     # `events` and `source` need each other. The lambda looks up `source` only when it is called.
     events = RecentEvents(since=manager.clock.now(), on_change=lambda: source.notify_listeners())  # noqa: PLW0108
     source: DataSource = DataSource(

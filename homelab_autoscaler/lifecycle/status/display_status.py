@@ -12,7 +12,7 @@ from homelab_api.meta import format_time, join_first
 from homelab_api.v2alpha1 import DisplayStatus, PowerState, SlotCondition
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.sources import describe_requester, wakes_machine
-from homelab_autoscaler.claim.wording import is_failure
+from homelab_autoscaler.claim.wording import NOT_REQUESTED, is_failure
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.table import first_blocker
 from homelab_autoscaler.lifecycle.jobs.command import state_reporting_step
@@ -39,7 +39,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
-NOT_REQUESTED: Final = "not requested"
 _PROBLEMS: Final = (
     SlotCondition.UNKNOWN_GROUP,
     SlotCondition.INVALID_SLOT,

@@ -25,7 +25,7 @@ COMMAND = [
 
 @pytest.mark.exhaustive
 @pytest.mark.timeout(240)
-def test_running_operator_loads_no_driver_library_simulator_or_generated_model(control_plane, namespace, tmp_path):
+def test_running_operator_loads_no_driver_simulator_web_ui_or_generated_model(control_plane, namespace, tmp_path):
     control_plane.install_crds(CRDS)
     port, log = free_port(), tmp_path / "operator.log"
     flags = [f"--kubeconfig={control_plane.kubeconfig}", f"--namespace={namespace}"]
@@ -54,7 +54,7 @@ def test_running_operator_loads_no_driver_library_simulator_or_generated_model(c
     assert "homelab_autoscaler.controllers" in loaded
     drivers = {"asyncssh", "paho", "pyghmi", "pysnmp"}
     simulators = {"homelab_simulation", "kube_sandbox"}
-    assert loaded & {*drivers, *simulators, "kubernetes.client.models.v1_pod"} == set()
+    assert loaded & {*drivers, *simulators, "homelab_autoscaler.web", "kubernetes.client.models.v1_pod"} == set()
 
 
 def test_agent_startup_loads_no_large_library(tmp_path):
@@ -80,4 +80,5 @@ def test_short_lived_commands_do_not_load_the_http_server(module):
 def test_status_loads_neither_the_controller_runtime_nor_pod_scheduling():
     loaded = set(subprocess.check_output([*COMMAND, "status", "--help"], text=True, timeout=60).split())
     assert "homelab_autoscaler.views.slot_summary" in loaded
-    assert loaded & {"asyncio", "prometheus_client", "structlog", "homelab_api.core.scheduling"} == set()
+    own = {"homelab_api.core.scheduling", "homelab_api.drivers", "homelab_autoscaler.lifecycle.guards"}
+    assert loaded & {"asyncio", "prometheus_client", "structlog", *own} == set()
