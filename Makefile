@@ -419,12 +419,12 @@ test-kubernetes: chosen-server
 fuzz: $(TEST_ENV) $(INSTALLED)-fuzz
 	@PYTHONPATH=test/support PYTHONHASHSEED=0 $(BIN)/python test/fuzz/run.py $(ARGS)
 
-BENCH ?= cli kopf reclaim fleet wake pods request rollout standalone week home family connection
+BENCH ?= cli kopf reclaim fleet wake plan pods interfaces request rollout standalone week home family connection
 RUN_BENCH = env KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} PYTHONPATH=test/support PATH="$(HELM)/bin:$$PATH" \
 	BRIEF=$(BRIEF) $(BIN)/python test/bench/run.py
 
 .PHONY: bench
-bench: $(TEST_ENV) $(if $(filter kopf wake pods request rollout standalone connection,$(BENCH)),real-server) $(if $(filter connection,$(BENCH)),servers) $(if $(filter rollout,$(BENCH)),helm) ## Measure the bars of docs/reference/performance.md (BENCH=fleet ARGS=100; needs root and micromamba)
+bench: $(TEST_ENV) $(if $(filter kopf wake plan pods interfaces request rollout standalone connection,$(BENCH)),real-server) $(if $(filter connection,$(BENCH)),servers) $(if $(filter rollout,$(BENCH)),helm) ## Measure the bars of docs/reference/performance.md (BENCH=fleet ARGS=100; needs root and micromamba)
 	@exec $(RUN_BENCH) "$(filter-out connection,$(BENCH))" $(ARGS)
 	@$(if $(filter connection,$(BENCH)),exec $(AS_ROOT) $(RUN_BENCH) connection)
 
