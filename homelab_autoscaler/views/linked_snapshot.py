@@ -5,7 +5,7 @@ from dataclasses import fields, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, override
 
-from homelab_api.core import CoreNode, Job, Pod
+from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim, PowerState
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
@@ -57,7 +57,7 @@ def linked_snapshot(machine: MachineObjects, settings: Settings) -> SlotSnapshot
 
 
 def read_machine(client: Client, clock: Clock, slot: Node) -> MachineObjects:
-    """Read the objects of one slot, except its Jobs and pods. Other slots are read only if it has a dependency.
+    """Read the objects of one slot, except its Jobs. Other slots are read only if it has a dependency.
 
     Raises:
         ApiError: A request failed.
@@ -65,7 +65,7 @@ def read_machine(client: Client, clock: Clock, slot: Node) -> MachineObjects:
     namespace, slots = slot.namespace, [slot]
     if slot.spec.depends_on or HostRecord.annotation in slot.metadata.annotations:
         slots += [other for other in client.list(Node, namespace).items if other.name != slot.name]
-    unread: set[type[KubeObject]] = {Job, Pod}
+    unread: set[type[KubeObject]] = {Job}
 
     def get_all[T: KubeObject](kind: type[T], names: set[str], scope: str | None) -> tuple[T, ...]:
         with suppress(ForbiddenError):

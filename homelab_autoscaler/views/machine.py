@@ -1,10 +1,10 @@
 """Groups the objects of a `PoolSnapshot` by slot, iterating over each kind only once."""
 
-from collections import Counter, defaultdict
+from collections import defaultdict
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from homelab_api.core import CoreNode, Job, Pod
+from homelab_api.core import CoreNode, Job
 from homelab_autoscaler.lifecycle.observation.slot_objects import recorded_node_name
 from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 from homelab_autoscaler.lifecycle.observation.snapshot_readers import (
@@ -38,7 +38,6 @@ class MachineObjects:
         claim: The owning claim if it is active, otherwise None.
         claims: All claims for the slot, including finished ones.
         duplicate_slots: The names of other slots that refer to the same node.
-        pod_count: Unfinished pods on the node, excluding DaemonSet pods. None if there is no count.
         at: The time of the snapshot.
         unread: The kinds that the snapshot did not read.
         source: The whole snapshot, which has the machine's hosts and dependents.
@@ -54,7 +53,6 @@ class MachineObjects:
     jobs: Sequence[Job]
     schedules: Sequence[ScheduledMachine]
     duplicate_slots: tuple[str, ...]
-    pod_count: int | None
     at: datetime
     unread: frozenset[type[KubeObject]]
     source: PoolSnapshot = field(compare=False, repr=False)
@@ -101,7 +99,6 @@ class MachineObjects:
             (group_meta.uid, group_meta.generation, *group_meta.annotations.items()) if group_meta else None,
             find_power_cut(self.group),
             self.duplicate_slots,
-            self.pod_count,
             self.unread,
             self.source.operator,
             self.at.timestamp() // 60,
@@ -118,7 +115,6 @@ def group_by_slot(snapshot: PoolSnapshot) -> list[MachineObjects]:
     jobs = _index_by(snapshot.jobs, slot_of_job)
     schedules = _index_by(snapshot.schedules, slot_of_scheduled_machine)
     slots_by_node = _index_by(snapshot.slots, node_name_of_slot)
-    pod_counts = Counter(pod.spec.node_name for pod in snapshot.pods if _is_workload_pod(pod))
     result = []
     for slot in sorted(snapshot.slots, key=lambda slot: natural_key(slot.namespace, slot.group, slot.name)):
         key = f"{slot.namespace}/{slot.name}"
@@ -139,7 +135,6 @@ def group_by_slot(snapshot: PoolSnapshot) -> list[MachineObjects]:
                 duplicate_slots=tuple(
                     other.name for other in slots_by_node[slot.spec.kubernetes_node_name] if other is not slot
                 ),
-                pod_count=None if Pod in snapshot.unread or not node_name else pod_counts[node_name],
                 at=snapshot.at,
                 unread=snapshot.unread,
                 source=snapshot,
@@ -167,8 +162,3 @@ def _index_by[T](objects: Iterable[T], keys: Callable[[T], Iterable[str]]) -> di
         for key in keys(entry):
             index[key].append(entry)
     return index
-
-
-def _is_workload_pod(pod: Pod) -> bool:
-    finished = pod.ended
-    return not finished and all(owner.kind != "DaemonSet" for owner in pod.metadata.owner_references)

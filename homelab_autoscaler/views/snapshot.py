@@ -23,9 +23,8 @@ SNAPSHOT_KINDS: tuple[type[KubeObject], ...] = (
     ScheduledMachine,
     CoreNode,
     Job,
-    Pod,
 )
-"""The kinds that a `PoolSnapshot` contains."""
+"""The kinds that are read for a `PoolSnapshot`."""
 _MAX_LOOKUP_AGE: Final = timedelta(minutes=10)
 _MIN_TIME = datetime.min.replace(tzinfo=UTC)
 
@@ -37,7 +36,7 @@ class PoolSnapshot:
     Each kind is read with its own request or informer, so the lists may be slightly inconsistent with each other.
 
     Attributes:
-        pods: Pods of all namespaces, because any of them may run on a machine.
+        pods: Empty unless the caller adds them. No view shows pods, and reading them all is slow.
         at: When the snapshot was taken, by the API server's clock if available. `datetime.min` if not recorded.
         unread: The kinds that were not read. For these, an empty tuple means unknown.
         operator: Whether an operator keeps the statuses up to date, and acts on them.
@@ -73,7 +72,7 @@ class PoolSnapshot:
 def read_pool_snapshot(client: Client, namespace: str | None, clock: Clock | None = None) -> PoolSnapshot:
     """Read all kinds except NodeReclaim directly from the API server.
 
-    Nodes, Jobs and Pods are left unread if the user may not list them.
+    Nodes and Jobs are left unread if the user may not list them.
 
     Args:
         client: The API client.
@@ -99,7 +98,6 @@ def read_pool_snapshot(client: Client, namespace: str | None, clock: Clock | Non
         claims=tuple(client.list(NodeClaim, namespace).items),
         nodes=list_if_permitted(CoreNode, None),
         jobs=list_if_permitted(Job, namespace),
-        pods=list_if_permitted(Pod, None),
         schedules=list_if_served(client, ScheduledMachine, namespace),
         at=clock.now(),
         unread=frozenset(unread),
@@ -110,7 +108,7 @@ def read_pool_snapshot(client: Client, namespace: str | None, clock: Clock | Non
 def read_remaining_objects(client: Client, namespace: str | None) -> PoolSnapshot:
     """Read what remains of a pool during an uninstall. A kind whose CRD is gone counts as empty.
 
-    Pods, ScheduledMachines and NodeReclaims are not read.
+    ScheduledMachines and NodeReclaims are not read.
 
     Raises:
         ApiError: A request failed.
@@ -121,7 +119,7 @@ def read_remaining_objects(client: Client, namespace: str | None) -> PoolSnapsho
         claims=list_if_served(client, NodeClaim, namespace),
         nodes=tuple(client.list(CoreNode).items),
         jobs=list_if_served(client, Job, namespace),
-        unread=frozenset({Pod, ScheduledMachine, NodeReclaim}),
+        unread=frozenset({ScheduledMachine, NodeReclaim}),
     )
 
 
@@ -138,7 +136,6 @@ def snapshot_from_cache(cache: Cache, now: datetime) -> PoolSnapshot:
         claims=list_cached(NodeClaim),
         nodes=list_cached(CoreNode),
         jobs=list_cached(Job),
-        pods=list_cached(Pod),
         schedules=list_cached(ScheduledMachine),
         reclaims=list_cached(NodeReclaim),
         at=now,

@@ -6,7 +6,7 @@ It shows the objects and Kubernetes Events that the kubeconfig's user may list.
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.core import CoreNode, Job, Pod
+from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.transforms import trim_job, trim_node
@@ -20,7 +20,7 @@ from homelab_autoscaler.web.source import DataSource
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from homelab_api.meta import JsonObject, KubeObject
+    from homelab_api.meta import KubeObject
     from homelab_autoscaler.runtime.cache.store import Transform
     from homelab_autoscaler.settings import Settings
 
@@ -35,10 +35,10 @@ def standalone_source(client: Client, namespace: str | None, clock: Clock, setti
     """
     cache = Cache(client.transport, clock)
     left_out = []
-    transforms: dict[type[KubeObject], Transform] = {CoreNode: trim_node, Job: trim_job, Pod: _trimmed_pod}
+    transforms: dict[type[KubeObject], Transform] = {CoreNode: trim_node, Job: trim_job}
     kinds: tuple[type[KubeObject], ...] = (*SNAPSHOT_KINDS, CoreEvent)
     for kind in kinds:
-        watched_namespace = None if kind in {CoreNode, Pod} else namespace  # None means cluster-wide.
+        watched_namespace = None if kind is CoreNode else namespace  # None means cluster-wide.
         listing = ApiListWatch(client.transport, clock, kind, namespace=watched_namespace)
         try:
             # List one object to find out whether the user may list this kind.
@@ -52,12 +52,6 @@ def standalone_source(client: Client, namespace: str | None, clock: Clock, setti
     event_informer = cache.find_informer(CoreEvent, namespace)
     events = _ListedEvents(cache, clock) if event_informer else None
     return DataSource(cache, client, clock, settings, events, left_out=tuple(left_out))
-
-
-def _trimmed_pod(pod: JsonObject) -> JsonObject:
-    """Drop most of the pod, because pods are only counted per node."""
-    spec, status = pod.get("spec") or {}, pod.get("status") or {}
-    return {**pod, "spec": {"nodeName": spec.get("nodeName", "")}, "status": {"phase": status.get("phase", "")}}
 
 
 class _ListedEvents:

@@ -111,7 +111,7 @@ def test_dashboard_shows_resources_that_the_user_cannot_list_as_unknown(homelab,
         assert {pool[name] for name in ("events", "reclaims", "schedules")} == {None}
         assert {machine[name] for name in ("explanation", "jobs", "claims")} == {None}
         assert machine["machine"]["message"].startswith("requested by pod"), "the slot lists its requests"
-        assert len(pool["leftOut"]) == 8
+        assert len(pool["leftOut"]) == 7
         for text in (dashboard.tail(), read_url(url), read_url(f"{url}/dashboard/machines/homelab/rack-1")):
             assert f": {', '.join(pool['leftOut'])}" in text
         with open_url(f"{url}/dashboard/stream") as stream:

@@ -8,12 +8,12 @@ import re
 import sys
 import time
 from abc import ABC, abstractmethod
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from homelab_api import names
-from homelab_api.core import Lease, Secret
+from homelab_api.core import Lease, Pod, Secret
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, PowerState, SlotPhase
 from homelab_autoscaler.cli.connection import cluster_config
 from homelab_autoscaler.cli.errors import CommandError
@@ -285,7 +285,8 @@ class Scenario(ABC):
         )
 
     def _refresh_snapshot(self, client: Client) -> PoolSnapshot:
-        self._snapshot = read_pool_snapshot(client, pool.NAMESPACE, self._clock)
+        snapshot = read_pool_snapshot(client, pool.NAMESPACE, self._clock)
+        self._snapshot = replace(snapshot, pods=tuple(client.list(Pod).items))
         self._screen.show(self._snapshot)
         return self._snapshot
 
