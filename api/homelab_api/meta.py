@@ -131,6 +131,8 @@ def _clamp_time(text: object, parse: ValidatorFunctionWrapHandler) -> datetime:
         raise
     if value.tzinfo is None:
         raise ValueError('the time has no time zone: use a value such as "2026-12-24T18:00:00Z"')
+    if _MIN_TIME.year < value.year < _MAX_TIME.year - 1:  # Comparing times of different zones is many times slower.
+        return value
     return min(max(value, _MIN_TIME), _MAX_TIME)
 
 
