@@ -1,7 +1,8 @@
-"""Compares the fit check for ResourceClaims with a real kube-scheduler and real ResourceSlices."""
+"""Compares the fit check for DRA devices with a real kube-scheduler and real ResourceSlices."""
 
 import asyncio
 import os
+import re
 from pathlib import Path
 
 import pytest
@@ -68,6 +69,17 @@ def path(kind, name=None, sub=None):
     return resources.path(kind.resource, "default" if kind.resource.namespaced else None, name, sub)
 
 
+async def read_view(api):
+    listed = {kind: (await api.list(path(kind)))["items"] for kind in (CoreNode, PodSummary, *DEVICE_KINDS)}
+    return ClusterView({kind: [kind.from_json(item) for item in items] for kind, items in listed.items()})
+
+
+async def create_node(api, name, extended=None):
+    status = {"allocatable": {"cpu": "4", "memory": "4Gi", "pods": "110", **(extended or {})}}
+    await api.create(path(CoreNode), {"metadata": {"name": name, "labels": {HOSTNAME: name}}, "status": status})
+    await api.patch(path(CoreNode, name), {"spec": {"taints": []}})
+
+
 async def create_pod(api, case, node):
     """Create a pod with a claim of its own, which may only run on this node."""
     name = f"{case}-on-{node}"
@@ -94,17 +106,14 @@ async def compare(kubeconfig, assets, folder):
     """Return the cluster before the scheduler starts, and whether the scheduler has bound each pod."""
     async with HttpClient.from_kubeconfig(yaml.safe_load(kubeconfig.read_text())) as api:
         for name in NODES:
-            status = {"allocatable": {"cpu": "4", "memory": "4Gi", "pods": "110"}}
-            await api.create(path(CoreNode), {"metadata": {"name": name, "labels": {HOSTNAME: name}}, "status": status})
-            await api.patch(path(CoreNode, name), {"spec": {"taints": []}})
+            await create_node(api, name)
         classes = (device_class(name, *expressions) for name, expressions in CLASSES.items())
         for body in (*SLICES, *classes, claim_template("template", *CASES["template"])):
             await api.create(path(KINDS[body["kind"]]), body)
         for case in CASES:
             for node in NODES:
                 await create_pod(api, case, node)
-        listed = {kind: (await api.list(path(kind)))["items"] for kind in (CoreNode, PodSummary, *DEVICE_KINDS)}
-        view = ClusterView({kind: [kind.from_json(item) for item in items] for kind, items in listed.items()})
+        view = await read_view(api)
         with running_scheduler(assets, kubeconfig, folder) as scheduler:
             while True:
                 assert scheduler.poll() is None, "kube-scheduler has exited"
@@ -130,3 +139,80 @@ def test_fit_of_resource_claims_agrees_with_kube_scheduler(tmp_path):
         assert why_uncertain(view.needs_of(pod), rooms[node]), "a pod with a claim never certainly fits"
     assert not wrong, "\n".join(wrong)
     assert (is_bound["gpu-on-gpu"], is_bound["gpu-on-nic"]) == (True, False)
+
+
+EXPLICIT, IMPLICIT = "example.com/gpu", "deviceclass.resource.kubernetes.io/gpu"
+OFFERS = {"dra": (2, None), "plugin": (0, "2"), "both": (3, "1"), "stopped-plugin": (2, "0"), "plain": (0, None)}
+"""The DRA devices and the allocatable amount of `EXPLICIT` on each kind of node."""
+SEQUENCES = {
+    "explicit": [{EXPLICIT: 3}, {EXPLICIT: 1}, {EXPLICIT: 1}, {EXPLICIT: 1}],
+    "mixed": [{EXPLICIT: 2, IMPLICIT: 1}, {IMPLICIT: 1}, {EXPLICIT: 1}, {IMPLICIT: 1}],
+    "claims": [{"one": 1}, {EXPLICIT: 2}, {"one": 1, EXPLICIT: 1}, {"one": 1}, {"two": 2}],
+    "claim-last": [{EXPLICIT: 1}, {"two": 2}, {"one": 1}],
+}
+"""The pods that arrive on one node, in order. A key without a slash is a ResourceClaim, which those pods share."""
+DIFFERENT_IN_1_34 = re.compile("mixed-on-.*|.*-on-stopped-plugin|claims-on-both")
+"""The alpha version ignores `IMPLICIT`, takes an amount of zero for a device plugin, and gives a pod with a claim a
+DRA device in addition to that of the plugin."""
+
+
+async def create_sequence_pod(api, name, node, amounts):
+    limits = {key: str(amount) for key, amount in amounts.items() if "/" in key}
+    spec = {
+        "nodeSelector": {HOSTNAME: node},
+        "containers": [{"name": "c", "image": "c", "resources": {"limits": limits}}],
+    }
+    for claim in amounts.keys() - limits.keys():
+        spec |= uses(f"{node}-{claim}")
+    await api.create(path(PodSummary), {"metadata": {"name": name}, "spec": spec})
+
+
+async def compare_counts(kubeconfig, assets, folder, gate):
+    """Return for each pod whether the operator expects it to fit, and whether the scheduler has bound it."""
+    results = {}
+    async with HttpClient.from_kubeconfig(yaml.safe_load(kubeconfig.read_text())) as api:
+        await api.create(path(KINDS["DeviceClass"]), device_class("gpu", GPU, extendedResourceName=EXPLICIT))
+        nodes = {f"{case}-on-{kind}": (case, *offer) for case in SEQUENCES for kind, offer in OFFERS.items()}
+        if (await api.get("/version"))["gitVersion"].startswith("v1.34."):
+            nodes = {node: entry for node, entry in nodes.items() if not DIFFERENT_IN_1_34.fullmatch(node)}
+        for node, (_, devices, allocatable) in nodes.items():
+            await create_node(api, node, allocatable and {EXPLICIT: allocatable})
+            await api.create(path(KINDS["ResourceSlice"]), resource_slice(node, "gpu.io", devices, nodeName=node))
+            for claim, count in (("one", 1), ("two", 2)):
+                await api.create(
+                    path(ResourceClaimSummary), resource_claim(f"{node}-{claim}", request("gpu", count=count))
+                )
+        with running_scheduler(assets, kubeconfig, folder, gate) as scheduler:
+            for step in range(max(map(len, SEQUENCES.values()))):
+                before, names = await read_view(api), {}
+                for node, (case, *_) in nodes.items():
+                    for amounts in SEQUENCES[case][step : step + 1]:
+                        names[f"{node}-{step}"] = node
+                        await create_sequence_pod(api, f"{node}-{step}", node, amounts)
+                while True:
+                    assert scheduler.poll() is None, "kube-scheduler has exited"
+                    await asyncio.sleep(0.5)
+                    pods = [p for p in (await read_view(api)).all(PodSummary) if p.name in names]
+                    if all(pod.state.node_name or pod.state.unschedulable_since for pod in pods):
+                        break
+                pending = [
+                    pod.model_copy(update={"state": pod.state._replace(node_name="", nominated_node="")})
+                    for pod in pods
+                ]
+                view = before.replacing({PodSummary: [*before.all(PodSummary), *pending]})
+                rooms = view.rooms_of(view.all(CoreNode), view.all(PodSummary))
+                for pod, unbound in zip(pods, pending, strict=True):
+                    may_fit = why_unfit(view.needs_of(unbound), rooms[names[pod.name]]) is None
+                    results[pod.name] = may_fit, bool(pod.state.node_name)
+                    if not pod.state.node_name:
+                        await api.delete(path(PodSummary, pod.name))
+    return results
+
+
+@pytest.mark.timeout(300)
+def test_count_of_devices_for_extended_resources_and_claims_agrees_with_kube_scheduler(tmp_path):
+    assets, gate = Path(os.environ["KUBEBUILDER_ASSETS"]), "--feature-gates=DRAExtendedResource=true"
+    with real_api_server(assets, gate) as server:
+        results = asyncio.run(compare_counts(server.kubeconfig, assets, tmp_path, gate))
+    assert {name: result for name, result in results.items() if len(set(result)) > 1} == {}
+    assert [results[f"explicit-on-dra-{step}"][1] for step in range(4)] == [False, True, True, False]

@@ -11,8 +11,8 @@ def selectors(*expressions):
     return [{"cel": {"expression": expression}} for expression in expressions]
 
 
-def device_class(name="gpu", *expressions):
-    return _manifest("DeviceClass", name, {"selectors": selectors(*expressions)})
+def device_class(name="gpu", *expressions, **spec):
+    return _manifest("DeviceClass", name, {"selectors": selectors(*expressions), **spec})
 
 
 def resource_slice(name, driver=GPU_DRIVER, devices=1, **where):

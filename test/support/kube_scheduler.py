@@ -7,7 +7,7 @@ import yaml
 
 
 @contextmanager
-def running_scheduler(assets, kubeconfig, folder):
+def running_scheduler(assets, kubeconfig, folder, *flags):
     config = {
         "apiVersion": "kubescheduler.config.k8s.io/v1",
         "kind": "KubeSchedulerConfiguration",
@@ -17,7 +17,7 @@ def running_scheduler(assets, kubeconfig, folder):
         "profiles": [{"plugins": {"preBind": {"disabled": [{"name": "VolumeBinding"}]}}}],
     }
     (folder / "config.yaml").write_text(yaml.safe_dump(config))
-    command = [assets / "kube-scheduler", f"--config={folder / 'config.yaml'}", "--secure-port=0"]
+    command = [assets / "kube-scheduler", f"--config={folder / 'config.yaml'}", "--secure-port=0", *flags]
     with subprocess.Popen(command) as process:
         try:
             yield process

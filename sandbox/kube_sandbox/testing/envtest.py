@@ -54,8 +54,8 @@ class RealApiServer:
 
 
 @contextlib.contextmanager
-def real_api_server(assets: Path) -> Iterator[RealApiServer]:
-    """Run etcd and kube-apiserver on free loopback ports, in a temporary directory.
+def real_api_server(assets: Path, *flags: str) -> Iterator[RealApiServer]:
+    """Run etcd and kube-apiserver on free loopback ports, in a temporary directory. `flags` are for the latter.
 
     Raises:
         RuntimeError: A binary is missing, or the server was not ready in time. A timeout message includes the end of
@@ -65,10 +65,10 @@ def real_api_server(assets: Path) -> Iterator[RealApiServer]:
         if not (assets / binary).is_file():
             raise RuntimeError(f"{assets} has no {binary}")
     with tempfile.TemporaryDirectory(prefix="control-plane-") as folder, contextlib.ExitStack() as stack:
-        yield _start(assets, Path(folder), stack)
+        yield _start(assets, Path(folder), stack, flags)
 
 
-def _start(assets: Path, folder: Path, stack: contextlib.ExitStack) -> RealApiServer:
+def _start(assets: Path, folder: Path, stack: contextlib.ExitStack, extra_flags: tuple[str, ...]) -> RealApiServer:
     etcd_client, etcd_peer, port = free_port(), free_port(), free_port()
     token = secrets.token_hex(16)
     ca = _write_secrets(folder, token)
@@ -105,6 +105,7 @@ def _start(assets: Path, folder: Path, stack: contextlib.ExitStack) -> RealApiSe
         "--service-account-issuer=https://kubernetes.default.svc",
         f"--service-account-key-file={folder / 'sa.key'}",
         f"--service-account-signing-key-file={folder / 'sa.key'}",
+        *extra_flags,
     ]
     if _minor_version(assets) < 24:
         flags.append("--insecure-port=0")  # Disables plain HTTP. Kubernetes 1.24 removed the flag.

@@ -130,7 +130,7 @@ def test_pod_is_found_and_completed_in_any_namespace(cluster, cli):
     assert pending_pod_references(connection, "pod/media/") == ["pod/media/app"]
 
 
-def test_pod_with_a_resource_claim_is_not_compared_with_machines_if_the_user_may_not_list_devices(
+def test_pod_that_requests_a_device_is_not_compared_with_machines_if_the_user_may_not_list_devices(
     cluster, cli, monkeypatch
 ):
     list_objects = cluster.client.list
@@ -143,5 +143,9 @@ def test_pod_with_a_resource_claim_is_not_compared_with_machines_if_the_user_may
     monkeypatch.setattr(cluster.client, "list", deny_slices)
     create_pod(cluster)
     create_pod(cluster, "gpu", **uses("gpu"))
+    create_pod(
+        cluster, "extended", containers=[{"name": "c", "image": "c", "resources": {"limits": {"nvidia.com/gpu": "1"}}}]
+    )
     assert "it waits for machine m" in cli("explain", "pod/app")
-    assert "cannot be compared with the machines: cannot list resourceslices" in cli("explain", "pod/gpu")
+    for name in ("pod/gpu", "pod/extended"):
+        assert "cannot be compared with the machines: cannot list resourceslices" in cli("explain", name)

@@ -245,12 +245,12 @@ def test_removed_label_does_not_keep_later_boots_on(cluster, key, is_off):
 
 
 def add_dra_pool(cluster, **spec):
-    """Machine a was never seen, b has another driver, and c has the GPU."""
+    """Machine a was never seen, b has another driver, and c has two GPUs."""
     serve_dra(cluster)
     add_pool(cluster, "abc", **spec)
     for name, driver in (("b", "net.example.com"), ("c", GPU_DRIVER)):
         boot(cluster, name)
-        create_dra_objects(cluster, resource_slice(name, driver, nodeName=f"node-{name}"))
+        create_dra_objects(cluster, resource_slice(name, driver, 2, nodeName=f"node-{name}"))
     cluster.run(1)
     release(cluster)
     for name in "bc":
@@ -271,6 +271,55 @@ def test_pod_with_a_resource_claim_wakes_the_machine_with_its_driver(cluster, po
     cluster.run(3)
     assert requested(cluster) == ["c"]
     assert GPU_DRIVER in explain(cluster).machines["b"].message
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("pods", ["All", pytest.param("Pinned", marks=pytest.mark.exhaustive)])
+def test_pod_with_a_resource_that_a_class_serves_wakes_the_machine_and_keeps_it_on(cluster, pods):
+    add_dra_pool(cluster, wakeOnDemand={"pods": pods, "idleTimeout": "1m"})
+    create_dra_objects(cluster, device_class("served", f"device.driver == '{GPU_DRIVER}'", extendedResourceName=GPU))
+    cluster.restart()
+    add_rejected_pod(cluster, containers=GPU_CONTAINERS)
+    cluster.run(3)
+    assert requested(cluster) == ["c"]
+    assert explain(cluster).machines["b"].message == f"has no {GPU} and no devices of DRA driver {GPU_DRIVER}"
+    wait_until_ready(cluster)
+    cluster.run(120)
+    assert (requested(cluster), GPU_DRIVER in idle_condition(cluster).message) == (["c"], True)
+    create_dra_objects(cluster, resource_slice("c", nodeName="node-c"))
+    delete_pod(cluster)
+    boot(cluster, "b")
+    evictable = {"annotations": {"cluster-autoscaler.kubernetes.io/safe-to-evict": "true"}}
+    create_pending_pod(cluster.client, "p", metadata=evictable, containers=GPU_CONTAINERS, nodeName="node-c")
+    cluster.run(200)
+    assert (requested(cluster), cluster.get(Pod, "p").status.phase) == (["b", "c"], "Running")
+
+
+@pytest.mark.exhaustive
+def test_pods_wake_as_many_machines_as_their_devices_need(cluster):
+    serve_dra(cluster)
+    add_pool(cluster, "abcd")
+    for name in "abcd":
+        boot(cluster, name)
+    report_gpus(cluster, "a", 1)
+    halves = [(name, f"{name}{half}") for name in "bcd" for half in "12"]
+    create_dra_objects(cluster, *(resource_slice(half, nodeName=f"node-{name}") for name, half in halves))
+    cluster.run(1)
+    for _, half in halves:
+        cluster.client.delete(SliceSummary, half, None)
+        cluster.run(1)
+    power_off(cluster)
+    assert RememberedNode.read(cluster.slot("b")).device_counts == {GPU_DRIVER: 2}
+    gpu_class = device_class("gpu", f"device.driver == '{GPU_DRIVER}'", extendedResourceName=GPU)
+    create_dra_objects(cluster, gpu_class, claim_template("gpu", request("gpu", count=2)))
+    add_rejected_pod(cluster, "large", containers=[{"name": "c", "image": "c", "resources": {"limits": {GPU: "3"}}}])
+    add_rejected_pod(cluster, "claim", **uses(template="gpu"))
+    for name in "pqr":
+        add_rejected_pod(cluster, name, containers=GPU_CONTAINERS)
+    cluster.run(4)
+    assert len(requested(cluster)) == 3
+    reasons = {name: rejection.message for name, rejection in explain(cluster, "large").machines.items()}
+    assert (reasons["a"], reasons["d"]) == (f"has too little free {GPU}", f"has too few free DRA devices for {GPU}")
 
 
 def wake_unseen_machine_for_dra_pod(cluster, machines):
@@ -315,7 +364,7 @@ def test_first_boot_waits_for_the_needed_driver_after_another_one_has_started(cl
 
 
 @pytest.mark.exhaustive
-def test_pod_that_waits_for_the_only_gpu_causes_no_backoff(cluster):
+def test_pod_that_may_wait_for_the_gpu_of_another_pod_causes_no_backoff(cluster):
     add_dra_pool(cluster)
     create_pending_pod(cluster.client, "first", cpu="2", **uses(template="gpu"))
     add_rejected_pod(cluster, "second", image="other", **uses("gpu"))
