@@ -1,6 +1,7 @@
 """The SSH commands whose behaviour is known, and what their output proves. `init` installs some of them.
 
-The texts are those of sudo, and of src/systemctl/systemctl-logind.c in https://github.com/systemd/systemd.
+The texts are those of sudo, of src/common/error.rs in https://github.com/trifectatechfoundation/sudo-rs, and of
+src/systemctl/systemctl-logind.c in https://github.com/systemd/systemd.
 """
 
 import re
@@ -34,11 +35,14 @@ _DENIAL: Final = re.compile(
     rf"{_LOGIND_ERROR}(?:(?:Access|Operation) denied|Interactive authentication required)"
     r"|^Alternatively, ignore inhibitors"
 )
+_SUDO_REFUSAL: Final = re.compile(
+    r"^sudo(?:-rs)?: (?i:a password is required|interactive authentication is required|a terminal is required"
+    r"|sorry, you must have a tty|maximum \d+ incorrect authentication|I'm sorry \S+ I'm afraid|use 'sudo --list')"
+    r"|is not in the sudoers file|is not allowed to (?:execute|run sudo)|^This incident"
+)
 _OTHER_REFUSAL: Final = re.compile(
     rf"{_LOGIND_ERROR}(?:Sleep verb|Not enough|Unit \S+ is masked)"
-    r"|^sudo(?:-rs)?: (?:a password is required|interactive authentication is required|sorry, you must have a tty)"
-    r"|is not in the sudoers file|is not allowed to (?:execute|run sudo)|^This incident"
-    r"|(?:sudo|systemctl|poweroff): (?:command )?not found$"
+    r"|(?:sudo|systemctl|poweroff)'?: (?:command )?not found$"
 )
 _LIST_SIGNATURE: Final = b'"a(ssssuu)"'
 _WHAT, _WHO, _WHY, _MODE = range(4)
@@ -142,12 +146,18 @@ class CommandOutput(NamedTuple):
         return self._is_inhibited or (self.status == 1 and bool(_DENIAL.search(self._last_line)))
 
     @property
+    def is_refused_by_sudo(self) -> bool:
+        """Whether the output ends with a refusal by sudo or sudo-rs."""
+        return self.status == 1 and bool(_SUDO_REFUSAL.search(self._last_line))
+
+    @property
     def is_refused(self) -> bool:
         """Whether the output ends with a refusal by the shell, sudo or systemd.
 
         The exit code is not enough. systemctl also fails if a reply is late, and a forced command can be any script.
         """
-        return self.is_denied or (self.status in {1, 127} and bool(_OTHER_REFUSAL.search(self._last_line)))
+        has_other_refusal = self.status in {1, 127} and bool(_OTHER_REFUSAL.search(self._last_line))
+        return self.is_denied or self.is_refused_by_sudo or has_other_refusal
 
     def blocking_inhibitors(self, what: str) -> list[str]:
         """Return "who: why" for each inhibitor of the type `what` that explains a denial. The texts are untrusted."""

@@ -324,8 +324,9 @@ class SshDriver(Driver):
         ending = "returned no exit code" if output.status is None else f"exited with code {output.status}"
         quoted = self.context.quote(*output.stderr.splitlines()[-_QUOTED_STDERR_LINES:])
         detail = f"the command on {self._address} {ending}{quoted}"
+        sudo_fix = output.is_refused_by_sudo and f"Give {self._settings.user} a sudo rule with NOPASSWD for the command"
         if not is_refused:
-            raise CommandFailedError(f"{detail}. Run it on that host to see its output")
+            raise CommandFailedError(f"{detail}. {sudo_fix or 'Run it on that host to see its output'}")
         self._command_sent = False
         if blocked_by and (inhibitors := output.blocking_inhibitors(blocked_by)):
             texts = (
@@ -339,7 +340,7 @@ class SshDriver(Driver):
                 f"{detail}. Check `systemd-inhibit --list` on that host, and that the command runs as root. To let "
                 f"this key handle inhibitors, {_RUN_INIT}"
             )
-        raise CommandRejectedError(f"{detail}. Check the command, and the sudo rules of {self._settings.user}")
+        raise CommandRejectedError(f"{detail}. {sudo_fix or 'Check the command'}, or {_RUN_INIT}")
 
     async def _execute(self, connection: asyncssh.SSHClientConnection, command: str) -> CommandOutput:
         try:

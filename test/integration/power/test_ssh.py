@@ -120,12 +120,29 @@ def test_command_for_which_sudo_needs_a_password_stops_the_sequence(runner, tmp_
     assert "a password is required" in runner.messages[-1]
 
 
+@pytest.mark.parametrize(
+    "stderr",
+    [
+        "sudo-rs: I'm sorry autoscaler. I'm afraid I can't do that",  # The first three are from sudo-rs 0.2.5.
+        "sudo-rs: interactive authentication is required",
+        "sudo: Authentication failed, try again.\nsudo-rs: Maximum 3 incorrect authentication attempts",
+        "sudo: I'm sorry auto.scaler. I'm afraid I can't do that.\nsudo: Use 'sudo --list' to check your permissions.",
+        "sudo: A terminal is required to authenticate",
+    ],
+)
+def test_refusal_by_sudo_rs_stops_the_sequence_and_names_the_rule(runner, tmp_path, stderr):
+    with exiting_with(1, stderr)(tmp_path) as host, Shelly(tmp_path) as plug:
+        assert (shut_down_and_cut(runner, host, plug), plug.commands()) == (ExitCode.REJECTED, [])
+    assert "a sudo rule with NOPASSWD" in runner.messages[-1]
+
+
 @pytest.mark.matrix
 @pytest.mark.parametrize(
     ("command", "status", "stderr", "code"),
     [
         ("", 1, f"sudo: unable to resolve host desk\n{DENIED}", ExitCode.REJECTED),
         ("", 127, "sh: 1: exec: sudo: not found", ExitCode.REJECTED),
+        ("", 1, "sudo-rs: 'poweroff': command not found", ExitCode.REJECTED),
         (SUSPEND, 1, "Call to Suspend failed: Sleep verb 'suspend' is disabled by config", ExitCode.REJECTED),
         ("", 1, "Call to PowerOff failed: Operation denied due to active block inhibitor", ExitCode.INHIBITED),
         ("", 75, BLOCKED, ExitCode.INHIBITED),
