@@ -18,6 +18,7 @@ from homelab_autoscaler.util import own_traffic
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
+    from datetime import datetime
     from pathlib import Path
 
     from homelab_api.meta import KubeModel
@@ -189,7 +190,7 @@ class DriverContext:
         probe_incomplete: Whether a probe had to leave something unchecked.
         transcript: Drivers record here what they send and receive. It removes secrets itself.
         no_answer, mac_address, watts, watt_hours, activity, timetable, script_lacks_timetable: See `PowerResult`.
-        wrong_host_key: See `PowerResult`.
+        wrong_host_key, trusted_until: See `PowerResult`.
         idle_guard: The activity check of a shutdown, or None.
         meter_verdict: Which meters this Job has verified, and whether it found one unreliable.
         addresses: The IP address at which `connect` has reached each host.
@@ -220,6 +221,7 @@ class DriverContext:
         self.timetable: Timetable | None = None
         self.script_lacks_timetable = False
         self.wrong_host_key = False
+        self.trusted_until: dict[str, datetime] = {}
         self.idle_guard: CommandGuard | None = None
         self._is_sending = self._sent_before = False
         self.meter_verdict = MeterVerdict()

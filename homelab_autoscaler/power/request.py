@@ -157,6 +157,11 @@ class CheckRequest:
             yield f"spec.activityCheck.{self.step.driver}.{field}", f"{problem}. {fix}"
 
 
+def trust_setting(settings: JsonObject) -> str:
+    """Return the value of a driver's `certificateSha256` or `caSecretName`, or "" if it has neither."""
+    return str(settings.get("certificateSha256") or settings.get("caSecretName") or "")
+
+
 def _http_request(settings: JsonObject, name: str) -> tuple[str, str, str]:
     request = settings.get(name, {})
     url = settings.get("address", "").rstrip("/") + request.get("path", "")

@@ -8,7 +8,7 @@ from enum import IntEnum, StrEnum
 from itertools import chain
 from typing import Annotated, Final, Literal
 
-from pydantic import AfterValidator, BeforeValidator, Field
+from pydantic import AfterValidator, AwareDatetime, BeforeValidator, Field
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import KubeModel
@@ -102,6 +102,7 @@ class PowerResult(KubeModel):
         timetable: The machine's own tasks, as the last activity check of the Job reported them.
         script_lacks_timetable: The installed check of a standalone machine is too old to report tasks.
         wrong_host_key: The activity check failed, because its SSH server has another host key.
+        trusted_until: When each pinned certificate or CA of an HTTPS device expires, by its `trust_setting`.
     """
 
     message: Annotated[str, BeforeValidator(lambda text: sanitize_message(str(text), MAX_MESSAGE_LENGTH))] = ""
@@ -119,6 +120,7 @@ class PowerResult(KubeModel):
     timetable: Timetable | None = None
     script_lacks_timetable: bool = False
     wrong_host_key: bool = False
+    trusted_until: dict[str, Annotated[AwareDatetime, Field(strict=False)]] = Field(default_factory=dict)
 
     @classmethod
     def parse(cls, text: str) -> PowerResult:

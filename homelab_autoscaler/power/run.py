@@ -311,6 +311,7 @@ def build_result(code: ExitCode, text: str, context: DriverContext) -> PowerResu
         timetable=context.timetable,
         script_lacks_timetable=context.script_lacks_timetable,
         wrong_host_key=context.wrong_host_key,
+        trusted_until=context.trusted_until,
     )
 
 

@@ -203,7 +203,9 @@ class _Tasmota(_Relay):
             user, password = login
             headers = basic_auth_header(user, password)
             self._query = {"user": user, "password": password}
-        self._http = DeviceClient(settings, context, headers)
+        # With its HTTP API disabled, which is the default, Tasmota closes the connection without a response.
+        fix = "To enable Tasmota's HTTP API, run SetOption128 1 in its console"
+        self._http = DeviceClient(settings, context, headers, disconnect_fix=fix)
         self._index = self._relay_index(first=1)
         self._last_status: dict[str, Any] = {}
 

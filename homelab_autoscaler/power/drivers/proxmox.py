@@ -148,11 +148,15 @@ class ProxmoxDriver(Driver):
             with suppress(CommandRejectedError):
                 return self._get_data(self._node_path(_STATUS_PATH, "current"))
             self._location = None  # The guest may have moved, possibly because its node is down.
-        path = self._node_path(_STATUS_PATH, "current")
+        node, _ = self._location = self._locate()
         try:
-            return self._get_data(path)
+            return self._get_data(self._node_path(_STATUS_PATH, "current"))
         except BusyError as error:
-            raise BusyError(f"the node of {self._name} does not report its state: {error}") from error
+            cause = self.context.quote(error.device_text) or f" ({error})"
+            raise BusyError(
+                f"the node of {self._name}{self.context.quote(node, has_names=True)} does not report its state{cause}. "
+                "Power that node on. If the guest has migrated there, migrate it back or correct spec.dependsOn"
+            ) from error
 
     def _node_path(self, template: str, name: str) -> str:
         """Return a path below the guest's node. Locate the guest first if necessary."""

@@ -38,6 +38,7 @@ from homelab_autoscaler.power.replies import (
     describe_error,
     explanations,
 )
+from homelab_autoscaler.power.request import trust_setting
 from homelab_autoscaler.power.transcript import Transcript
 from homelab_autoscaler.power.transport.http_login import (
     AnyDigestAuth,
@@ -50,7 +51,9 @@ from homelab_autoscaler.power.transport.tls import (
     allow_legacy_tls,
     context_for_ca,
     describe_tls,
+    parse_certificate,
     tls_error,
+    trusted_certificate,
     unverified_context,
 )
 from homelab_autoscaler.util.own_traffic import OWN_SOCKET_OPTIONS
@@ -82,6 +85,7 @@ _NOT_HANDLED_STATUSES: Final = frozenset(
     }
 )
 """A server sends these before it runs the handler of a request."""
+_CONNECT_FIX: Final = "Check address and the Helm value networkPolicy.jobEgress"
 _RECORDED_HEADERS: Final = ("Server", "Content-Type", "Content-Encoding", "Location", "Retry-After", "Allow")
 
 
@@ -101,6 +105,7 @@ class _LimitedHttpConnection(HTTPConnection):
 
 class _LimitedHttpsConnection(_LimitedHttpConnection, HTTPSConnection):
     tls_description = ""
+    trusted_certificate = b""
 
     @override
     def connect(self) -> None:
@@ -109,6 +114,7 @@ class _LimitedHttpsConnection(_LimitedHttpConnection, HTTPSConnection):
         except ConnectionResetError as error:  # Some old devices reject a handshake in this way.
             raise ssl.SSLEOFError from error
         self.tls_description = describe_tls(self.sock)
+        self.trusted_certificate = trusted_certificate(self.sock)
 
     @override
     def send(self, data: Any) -> None:
@@ -129,6 +135,7 @@ class LimitedAdapter(HTTPAdapter):
         self._transcript = transcript or Transcript(Redactor(), time.monotonic)  # A new one records nothing.
         self._tls_options = tls_options
         self.reuse_connections = True
+        self.trusted_certificate = b""
         self.after_connect: Callable[[], None] | None = None
 
     @override
@@ -166,6 +173,7 @@ class LimitedAdapter(HTTPAdapter):
         with super().send(request, *args, **kwargs) as response:
             if tls := getattr(response.raw.connection, "tls_description", ""):
                 self._transcript.note(tls)
+            self.trusted_certificate = getattr(response.raw.connection, "trusted_certificate", b"")
             # No compression is requested, but some BMCs use gzip anyway. Stacked encodings could keep the CPU busy.
             is_gzip = response.headers.get("Content-Encoding", "").lower() == "gzip"
             body = bytearray()
@@ -225,6 +233,7 @@ class DeviceClient:
         login: User and password for a device that responds with a Digest challenge.
         weak_digest: Also answer Digest challenges that are weaker than SHA-256, for a device that only has MD5.
         runs_scripts: A command may run a user's script, which can fail with any status after it has had an effect.
+        disconnect_fix: The advice if the device closes the connection instead of answering a read-only request.
 
     Raises:
         SettingError: The Secret has no valid CA certificate.
@@ -239,6 +248,7 @@ class DeviceClient:
         *,
         weak_digest: bool = False,
         runs_scripts: bool = False,
+        disconnect_fix: str = _CONNECT_FIX,
     ) -> None:
         self._address = device.address.rstrip("/")
         self._context = context
@@ -246,11 +256,16 @@ class DeviceClient:
         self._digest: Any = None
         self._weak_digest = weak_digest
         self._runs_scripts = runs_scripts
+        self._disconnect_fix = disconnect_fix
         user_agent = f"homelab-autoscaler ({context.job_name or 'power'})"
         self._headers = {"Accept": "application/json", "User-Agent": user_agent, **headers}
         self._handshake_fix = "Check that this port uses TLS"
         if not device.legacy_tls:
             self._handshake_fix += ". For old firmware, set legacyTls: true"
+        self._trust = trust_setting(device.to_json())
+        self._trust_fields = "caSecretName or certificateSha256"
+        if device.certificate_sha256:
+            self._trust_fields = "certificateSha256. If the device renews its certificate, set caSecretName instead"
         self._adapter = LimitedAdapter(_tls_options(device, context), context.transcript)
         self._session = new_session(self._adapter)
 
@@ -325,25 +340,31 @@ class DeviceClient:
         try:
             response = self._session.send(request.prepare(), timeout=self._context.request_timeout())
         except requests.exceptions.SSLError as error:
-            trust_fields = "caSecretName or certificateSha256"
-            raise tls_error(self._address, _root_cause(error), trust_fields, self._handshake_fix) from None
+            raise tls_error(self._address, _root_cause(error), self._trust_fields, self._handshake_fix) from None
         except (OSError, ValueError, HTTPError) as error:
             cause = _root_cause(error)
             self._context.transcript.note("no response:", describe_error(cause))
             never_connected = isinstance(cause, NewConnectionError | ConnectTimeoutError)
             if not command or never_connected:
+                is_disconnected = any(isinstance(inner, ConnectionResetError) for inner in cause.args)
                 raise (NoConnectionError if never_connected else ConnectError)(
-                    f"cannot connect to {self._address} ({describe_error(cause)}). Check address and the Helm "
-                    "value networkPolicy.jobEgress"
+                    f"cannot connect to {self._address} ({describe_error(cause)}). "
+                    f"{self._disconnect_fix if is_disconnected else _CONNECT_FIX}"
                 ) from None
             raise UnconfirmedError(
                 f"{self._address} did not respond to the command ({describe_error(cause)})"
             ) from None
+        self._note_expiry()
         if command and response.ok:
             self._context.mark_command_delivered()
         if command and self._runs_scripts and response.status_code not in _NOT_HANDLED_STATUSES:
             self._context.mark_possible_shutdown()
         return response
+
+    def _note_expiry(self) -> None:
+        if self._trust and (certificate := parse_certificate(self._adapter.trusted_certificate)):
+            with suppress(ValueError):  # Python has no year 0.
+                self._context.trusted_until[self._trust] = certificate.not_valid_after_utc
 
     def close(self) -> None:
         """Close the connection."""
@@ -389,6 +410,8 @@ def parse_response(
         raise CredentialsError(f"{address} rejected the credentials (HTTP {status}){explanation}. {fix}")
     is_misdirected = status < HTTPStatus.BAD_REQUEST or status in {HTTPStatus.NOT_FOUND, HTTPStatus.METHOD_NOT_ALLOWED}
     fix = f"Check {url_fields}" if is_misdirected else "See the device's log"
+    if https_redirect(response):
+        fix = "The device requires HTTPS. Use https:// in address, and set certificateSha256 or caSecretName"
     error = _error_class(status, command=command)(
         f"{address} returned HTTP {status}{explanation}. {fix}", " ".join(texts)
     )
@@ -397,6 +420,12 @@ def parse_response(
             seconds = Retry().parse_retry_after(response.headers.get("Retry-After", ""))
             context.quiet_until = context.clock.monotonic() + seconds
     raise error
+
+
+def https_redirect(response: requests.Response) -> str:
+    """Return the HTTPS URL to which an HTTP request was redirected, or "". It is untrusted, and may contain secrets."""
+    location = response.headers["Location"] if response.is_redirect else ""
+    return location if response.url.startswith("http:") and location.lower().startswith("https://") else ""
 
 
 def _error_class(status: int, *, command: bool) -> type[PowerError]:

@@ -6,6 +6,7 @@ import select
 import socket
 import ssl
 import struct
+import warnings
 from contextlib import ExitStack, suppress
 from typing import TYPE_CHECKING, Final
 
@@ -13,6 +14,8 @@ from homelab_autoscaler.power.driver import ConnectError, CredentialsError
 from homelab_autoscaler.power.replies import MAX_REPLY_BYTES, describe_error
 
 if TYPE_CHECKING:
+    from cryptography import x509
+
     from homelab_autoscaler.power.driver import DriverContext
 
 _CLOSE_POLLS: Final = 25
@@ -62,6 +65,26 @@ def describe_tls(connection: object) -> str:
     if not isinstance(connection, ssl.SSLSocket) or not (cipher := connection.cipher()):
         return ""
     return f"{connection.version()} with cipher {cipher[0]}"
+
+
+def trusted_certificate(connection: object) -> bytes:
+    """Return the root CA that verified the server, or else the server's own certificate, as DER. Empty without TLS."""
+    if not isinstance(connection, ssl.SSLSocket):
+        return b""
+    if connection.context.verify_mode is ssl.CERT_REQUIRED:
+        return connection.get_verified_chain()[-1]
+    return connection.getpeercert(binary_form=True) or b""
+
+
+def parse_certificate(der: bytes) -> x509.Certificate | None:
+    """Return a DER certificate, or None if it is malformed, as on some old devices."""
+    from cryptography import x509  # noqa: PLC0415 - uses 10 MiB of memory
+
+    try:
+        with warnings.catch_warnings(action="ignore"):  # Even public CAs have invalid serial numbers.
+            return x509.load_der_x509_certificate(der)
+    except ValueError, x509.InvalidVersion:
+        return None
 
 
 def allow_legacy_tls(context: ssl.SSLContext) -> None:

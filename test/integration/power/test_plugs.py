@@ -212,3 +212,12 @@ def test_documented_curl_commands_identify_the_plugs(tmp_path):
         assert "SHPLG" in PageCommand("plug.md", "curl http").run({"http://10.0.0.41": shelly.address})
         replacements = {"http://10.0.0.42": plug.address, "?": f"?user=admin&password={PASSWORD}&"}
         assert "StatusSTS" in json.loads(PageCommand("plug.md", 'curl "').run(replacements))
+
+
+def test_tasmota_without_its_http_api_names_the_option(runner, tmp_path):
+    with Tasmota(tmp_path) as plug:
+        plug.has_http_api = False
+        assert runner.switch(plug, PowerAction.ON) is ExitCode.CONNECTION
+    assert runner.messages[-1].endswith("run SetOption128 1 in its console")
+    assert runner.switch(plug, PowerAction.ON) is ExitCode.CONNECTION
+    assert "SetOption128" not in runner.messages[-1], "the port is closed now"

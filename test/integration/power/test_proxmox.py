@@ -1,10 +1,11 @@
 """The proxmox driver and the example on its page."""
 
 import re
+from pathlib import Path
 
 import pytest
 from devices.proxmox import Proxmox
-from driver_pages import PageCommand, PageSlot, shell_commands
+from driver_pages import PageSlot, shell_commands
 from fakepve.pytest_plugin import _fakepve_pki, fakepve  # noqa: F401 - fixtures
 
 from homelab_autoscaler.power.request import PowerAction
@@ -66,7 +67,7 @@ def test_shutdown_waits_for_a_backup_and_forces_nothing_meanwhile(runner, cluste
     [
         ({"lock": "backup"}, "guest 101 is locked (backup)"),
         ({"ha_state": "recovery"}, "the HA manager is moving guest 101"),
-        ({"down": {"pve1"}}, "the node of guest 101 does not report its state"),
+        ({"down": {"pve1"}}, "the node of guest 101 (pve1) does not report its state"),
     ],
 )
 def test_guest_that_may_run_again_is_not_reported_as_off(runner, cluster, guest, message):
@@ -74,6 +75,13 @@ def test_guest_that_may_run_again_is_not_reported_as_off(runner, cluster, guest,
     vars(cluster).update(guest)
     assert runner.switch(cluster, PowerAction.OFF) is ExitCode.REJECTED
     assert message in runner.messages[-1]
+
+
+def test_guest_that_has_migrated_to_a_node_that_is_off_names_that_node(runner, cluster):
+    cluster.node, cluster.down = "pve2", {"pve2"}
+    assert runner.switch(cluster, PowerAction.ON) is ExitCode.REJECTED
+    assert "(pve2) does not report its state (No route to host). Power that node on" in runner.messages[-1]
+    assert "spec.dependsOn" in runner.messages[-1]
 
 
 def test_guest_in_the_ha_state_error_gets_no_command(runner, cluster):
@@ -145,17 +153,16 @@ def test_guest_that_moves_after_the_command_is_followed(runner, cluster, down):
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("add_guest", ["add_vm", "add_ct"])
-def test_documented_slot_works_with_only_the_documented_privileges(runner, fakepve, add_guest):  # noqa: F811
+def test_documented_slot_works_with_only_the_documented_privileges(runner, fakepve, _fakepve_pki, add_guest):  # noqa: F811, PT019
     slot, token_id = PageSlot("proxmox.md", "vm-2"), "autoscaler@pve!slots"
     privileges = re.search(r'--privs "(.+)"', "".join(shell_commands("proxmox.md")))[1]
     fakepve.apitokens[token_id] = "00000000-0000-0000-0000-000000000000"
     fakepve.grant(token_id, "/vms/101", *privileges.split())
     guest = getattr(fakepve, add_guest)(101, "vm-2")
     fakepve.add_node("pve2")
-    address = {"10.0.0.11:8006": fakepve.url.removeprefix("https://")}
-    fingerprint = PageCommand("proxmox.md", "openssl").run(address).strip().partition("=")[2].replace(":", "")
-    replace = address | {slot.manifest["spec"]["power"]["proxmox"]["certificateSha256"]: fingerprint}
+    replace = {"10.0.0.11:8006": fakepve.url.removeprefix("https://")}
     secrets = {"proxmox": {"tokenId": token_id, "token": fakepve.apitokens[token_id]}}
+    secrets["proxmox-ca"] = {"ca.crt": Path(_fakepve_pki[0]).read_text()}
     assert slot.run(runner, PowerAction.ON, replace=replace, secrets=secrets) is ExitCode.DONE, runner.messages
     assert guest.status == "running"
     guest.node = "pve2"

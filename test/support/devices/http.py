@@ -4,7 +4,10 @@ import base64
 import hashlib
 import json
 import re
+import socket
+import ssl
 import threading
+from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qs, urlsplit
 
@@ -12,11 +15,19 @@ from devices.base import NOT_A_RELAY, BusyCommandError, Device, Fault, RejectedC
 from kube_sandbox.net import free_port
 
 USER, PASSWORD = "admin", "s3cret-of-the-device"
+_TLS_HANDSHAKE = b"\x16"
 RELAY_HAS_NO_TRANSITION = {Fault.TRANSITION: "a relay switches at once"}
 
 
 class HttpDevice(Device):
-    """An HTTP device. Subclasses implement `answer(method, path, query, body)`, which returns (status, JSON)."""
+    """An HTTP device. Subclasses implement `answer(method, path, query, body)`, which returns (status, JSON).
+
+    Attributes:
+        tls: A server context. With one, the device's port also accepts HTTPS, and redirects HTTP to it.
+        logins: The Authorization header of each request that had one.
+    """
+
+    tls = None
 
     def __init__(self, folder):
         super().__init__(folder)
@@ -24,6 +35,7 @@ class HttpDevice(Device):
         self.wrong_secrets = {"username": USER, "password": "an0ther-secret"}
         self._server = None
         self.address, self.port = "", 0
+        self.logins = []
 
     def __enter__(self):
         device = self
@@ -32,6 +44,20 @@ class HttpDevice(Device):
             protocol_version = "HTTP/1.1"
             wbufsize = -1  # Buffer the response, so that it is sent in one packet.
             disable_nagle_algorithm = True
+
+            def setup(self):
+                if device.tls and self.request.recv(1, socket.MSG_PEEK) == _TLS_HANDSHAKE:
+                    self.request = device.tls.wrap_socket(self.request, server_side=True, do_handshake_on_connect=False)
+                super().setup()
+
+            def handle(self):
+                with suppress(ssl.SSLError, ConnectionError):  # The client has rejected the certificate.
+                    super().handle()
+
+            def finish(self):
+                super().finish()
+                if isinstance(self.request, ssl.SSLSocket):
+                    self.request.close()
 
             def log_message(self, *_):
                 pass
@@ -67,7 +93,11 @@ class HttpDevice(Device):
         challenge = self.challenge(request, method, url.path, query)
         headers = {"Content-Type": "application/json"}
         moved = self.moved(url.path)
-        if moved:
+        self.logins += request.headers.get_all("Authorization", [])
+        if self.tls and not isinstance(request.connection, ssl.SSLSocket):
+            status, payload = 307, None
+            headers["Location"] = self.https_origin() + request.path
+        elif moved:
             status, payload = 308, None
             headers["Location"] = moved
         elif challenge is not None:
@@ -106,6 +136,16 @@ class HttpDevice(Device):
 
         self.serve = serve
         return times
+
+    def https_origin(self):
+        """Return the start of the URL to which HTTP is redirected."""
+        return f"https://127.0.0.1:{self.port}"
+
+    def present(self, pair):
+        """Serve HTTPS with this certificate from now on."""
+        (self.folder / "server.pem").write_bytes(pair.certificate + pair.key)
+        self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        self.tls.load_cert_chain(self.folder / "server.pem")
 
     def moved(self, path):
         """Return the redirect target for `path`, or None."""
@@ -192,6 +232,14 @@ class Tasmota(HttpDevice):
 
     driver = "plug"
     immune_to = RELAY_HAS_NO_TRANSITION
+    has_http_api = True
+    """`SetOption128`. Without it, `HandleHttpCommand` in xdrv_01_9_webserver.ino returns before it sends anything."""
+
+    def serve(self, request, method):
+        if self.has_http_api:
+            super().serve(request, method)
+        else:
+            request.close_connection = True
 
     def settings(self):
         return {"kind": "tasmota", "address": self.address, "secretName": "device"}

@@ -32,11 +32,13 @@ class Proxmox(HttpDevice):
         ignores_acpi: The guest does not react to a shutdown.
         task_errors: The exit statuses of the next tasks, which then have no effect.
         actions: The commands that had an effect.
+        cluster_ca: The content of /etc/pve/pve-root-ca.pem.
     """
 
     driver = "proxmox"
     immune_to = NOT_A_RELAY
     token = "root@pam!autoscaler"
+    cluster_ca = ""
 
     def __init__(self, folder):
         super().__init__(folder)
@@ -72,6 +74,8 @@ class Proxmox(HttpDevice):
         if path == "/api2/json/cluster/resources":  # Its states are outdated.
             guests = [(100, "pve2"), (101, self.node)]
             return 200, {"data": [{"vmid": i, "node": node, "type": "qemu", "status": "stopped"} for i, node in guests]}
+        if path == "/api2/json/nodes/localhost/certificates/info":  # PVE/API2/Certificates.pm in pve-manager
+            return 200, {"data": [{"filename": "pve-root-ca.pem", "pem": self.cluster_ca}, {"filename": "pve-ssl.pem"}]}
         node, resource, rest = _GUEST_PATH.fullmatch(path).groups()
         if node in self.down:
             return 595, {"data": None, "message": "No route to host"}
