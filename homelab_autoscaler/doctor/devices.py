@@ -15,6 +15,7 @@ from homelab_autoscaler.lifecycle.rules import left_on
 from homelab_autoscaler.phase.observation import observe_probe
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import USE_ANSWERS, Activity
+from homelab_autoscaler.slot.device_certificates import expiring_certificates
 from homelab_autoscaler.slot.device_conflicts import find_lost_device, index_by_device
 from homelab_autoscaler.slot.machine_addresses import hosts_of_node, parse_ip
 from homelab_autoscaler.slot.power_test import STARTUP_CHANGED, has_passed_test, needs_retest, power_test_advice
@@ -78,6 +79,13 @@ def check_machine_addresses(state: DoctorState) -> Iterator[Finding]:
                     fix=f"If the address has changed, correct it in the slot's {step.driver} settings, and give the "
                     "machine a static address or a DHCP reservation.",
                 )
+
+
+def check_device_certificates(state: DoctorState) -> Iterator[Finding]:
+    """Warn if a device's pinned certificate or CA expires soon."""
+    for slot in state.slots:
+        for problem, fix in expiring_certificates(slot, state.at):
+            yield DoctorCheck.CERTIFICATES.warning(problem, state.name_of(slot), fix=fix)
 
 
 def slots_to_ask(state: DoctorState) -> list[Node]:

@@ -68,6 +68,7 @@ CHECKS: Final[tuple[Callable[[DoctorState], Iterable[Finding]], ...]] = (
     installation.check_webhook,
     installation.check_admission_policy,
     installation.check_certificates,
+    devices.check_device_certificates,
     installation.check_clocks,
     pool.check_pools,
     pool.check_objects,

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import structlog
 
-from homelab_api.v2alpha1 import Group
+from homelab_api.v2alpha1 import Group, Node
 from homelab_api.v2alpha1.demand import MAX_WAKE_NAMESPACES
 from homelab_autoscaler import package_version
 from homelab_autoscaler.cli.connection import check_cluster, cluster_config, parse_autoscaler_flag
@@ -186,7 +186,7 @@ def _build_manager(
         add_machine_metrics(manager, pools_namespace, controllers.nodes_without_agent)
     add_notifications(manager, flags.notify_url_file, flags.notify_format)
     expiry_monitor = CertificateExpiryMonitor(
-        manager.cache.lister(Group), manager.recorder, manager.clock, flags.time_factor
+        manager.cache.lister(Group), manager.cache.lister(Node), manager.recorder, manager.clock, flags.time_factor
     )
     manager.add(expiry_monitor)
     if flags.webhook.address:

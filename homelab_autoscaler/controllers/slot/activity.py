@@ -17,6 +17,7 @@ from homelab_autoscaler.power.result import PowerResult
 from homelab_autoscaler.runtime import ConflictError, patch_metadata
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.boot.record import State
+from homelab_autoscaler.slot.device_certificates import certificate_changes
 from homelab_autoscaler.slot.following_apps import FollowingApps
 from homelab_autoscaler.slot.timetable_record import TimetableRecord
 from homelab_autoscaler.timetable.requests import recent_run
@@ -204,7 +205,7 @@ def _store(
     """Write the record and the timetable of `result` in one patch, so that an idle answer never precedes its tasks."""
     changes = record.changes_or_removal(snapshot.slot)
     if result is not None:
-        changes |= responder.changes_for_result(snapshot, result)
+        changes |= responder.changes_for_result(snapshot, result) | certificate_changes(snapshot.slot, result)
     if result is not None and has_counters(snapshot.slot):
         changes |= TimetableRecord.read(snapshot.slot).with_result(result).changes_or_removal(snapshot.slot)
     shutdown = snapshot.shutdown_progress

@@ -16,6 +16,8 @@ from homelab_autoscaler.lifecycle.observation.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.power_status.meters import record_meter_verdict
 from homelab_autoscaler.lifecycle.rules.conditions import NO_ANSWER
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.runtime import patch_metadata
+from homelab_autoscaler.slot.device_certificates import certificate_changes
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -61,9 +63,11 @@ class PowerConditionTracker:
         """Record and return a finished Job's driver result. None for a script, or if the pod is gone.
 
         Raises:
-            ConflictError: The slot changed, so the Job's verdict on its meters was not written.
+            ConflictError: The slot changed, so the Job's findings about meters or certificates were not written.
         """
         result = self._pods.driver_exit(job)
+        if result is not None and (changes := certificate_changes(snapshot.slot, result.result)):
+            patch_metadata(self._client, snapshot.slot, {"annotations": changes})
         if result is None or result.result.activity is not None:
             return result
         self._record_meters(snapshot, job, result)
