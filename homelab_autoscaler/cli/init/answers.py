@@ -134,7 +134,12 @@ def contradicts(driver: str, current: JsonObject, requested: JsonObject, prefix:
         actual = current.get(name, field_schema(driver, prefix + name).get("default"))
         if name == "mac":
             return normalize_mac(str(actual)) != value
-        return actual not in (value, f"http://{value}", f"https://{value}", f"{SUDO}{value}")
+        return actual not in (
+            value,
+            f"http://{value}",
+            f"https://{str(value).removeprefix('http://')}",
+            f"{SUDO}{value}",
+        )
 
     return any(differs(name, value) for name, value in requested.items())
 

@@ -91,10 +91,20 @@ class Credentials:
                 return True
         return False
 
+    def proxmox_login(self, name: str) -> str:
+        """Return the Authorization header for the API token in a Secret."""
+        values = self._read(name) or {}
+        return f"PVEAPIToken={values.get('tokenId', '').strip()}={values.get('token', '').strip()}"
+
     def ensure_ssh_key(self, name: str) -> None:
         """Generate a key for the Secret `name`, unless the Secret exists."""
         if self._read(name) is None:
             self.new[name] = {_SSH_KEY: _generate_ssh_key()}
+
+    def stored_ca(self, name: str) -> str | None:
+        """Return `ca.crt` of the Secret `name`, or None if there is no such Secret."""
+        values = self._read(name)
+        return None if values is None else values.get("ca.crt", "")
 
     def private_key(self, name: str) -> SSHKey:
         """Return the SSH key in a Secret. Raises UsageError."""

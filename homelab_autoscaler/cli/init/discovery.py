@@ -1,11 +1,8 @@
-"""Finds a machine's SSH host key, certificate fingerprint and MAC address. Nothing here changes a power state."""
+"""Finds a machine's SSH host key and MAC address. Nothing here changes a power state."""
 
-import hashlib
 import secrets
-import socket
 from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING, Final
-from urllib.parse import urlsplit
 
 from homelab_api import names
 from homelab_api.names import LABEL_HOSTNAME
@@ -14,7 +11,6 @@ from homelab_autoscaler.cli.errors import MissingLibraryError
 from homelab_autoscaler.cli.power_probe import probe_devices
 from homelab_autoscaler.lifecycle.probes import MAC_PROBE_PREFIX
 from homelab_autoscaler.power.replies import describe_error
-from homelab_autoscaler.power.transport.tls import allow_legacy_tls, unverified_context
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.util.mappings import merge
 
@@ -28,7 +24,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.cli.init.machine import Machine
     from homelab_autoscaler.cli.init.ssh_limit import SshLimit
 
-_TLS_TIMEOUT: Final = 10.0
 POLL_INTERVAL: Final = 0.5
 
 
@@ -59,22 +54,6 @@ def host_key(limit: SshLimit, host: str, port: int, scope: str = "ssh") -> str:
             f"server, use --set {scope}.host or --set {scope}.port, or copy /etc/ssh/ssh_host_ed25519_key.pub from "
             "the machine"
         ) from error
-
-
-def certificate_fingerprint(url: str) -> str:
-    """Return the SHA-256 fingerprint of an HTTPS server's certificate. Raises DiscoveryError."""
-    tls = unverified_context()
-    allow_legacy_tls(tls)  # Nothing is sent. The driver's probe then reports whether the slot needs `legacyTls`.
-    try:
-        parts = urlsplit(url)
-        with (
-            socket.create_connection((parts.hostname or "", parts.port or 443), _TLS_TIMEOUT) as connection,
-            tls.wrap_socket(connection, server_hostname=parts.hostname) as secured,
-        ):
-            certificate = secured.getpeercert(binary_form=True) or b""
-    except (OSError, ValueError) as error:
-        raise DiscoveryError(f"this computer cannot connect to {url} ({error}). Check the address") from error
-    return hashlib.sha256(certificate).hexdigest()
 
 
 def lookup_slot(machine: Machine, wake_on_lan: JsonObject, sender: CoreNode | None = None) -> JsonObject:

@@ -8,7 +8,7 @@ from homelab_api.driver_catalog import DRIVERS, PLUG_IS_BUTTON, is_relay
 from homelab_api.drivers import Amt
 from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.cli.errors import UsageError
-from homelab_autoscaler.cli.init import discovery
+from homelab_autoscaler.cli.init import discovery, https
 from homelab_autoscaler.cli.init.answers import convert
 from homelab_autoscaler.install.machine_setup import SHUTDOWN_USER, suspends, systemctl_arguments
 from homelab_autoscaler.install.power_method import driver_schema, only_powers_on
@@ -78,13 +78,14 @@ class DeviceForm:
         # These drivers have fields that are required only in some configurations.
         if fill_variant := {"plug": self._fill_plug, "snmp": self._fill_snmp, "http": self._fill_http}.get(self.driver):
             fill_variant()
-        if "certificateSha256" in schema["properties"]:
-            self._fill_certificate()
+        certificate = self._fill_tls() if "certificateSha256" in schema["properties"] else None
         if is_relay(self.driver, self.values):
             self._fill_relay()
         if "secretName" in schema["properties"]:
             # The machines of a pool share one SSH key, so that they all get the same setup commands.
             self._fill_secret(f"{pool if self.driver == 'ssh' else slot_name}-{self.driver}")
+        if certificate:
+            self._prefer_ca(certificate, f"{slot_name}-{self.driver}-ca")
         return {name: self.values[name] for name in schema["properties"] if name in self.values}
 
     def _set(self, name: str, value: object) -> None:
@@ -185,13 +186,54 @@ class DeviceForm:
             self._offer("toggle", "Enter true if the requests reverse the state, as a power button does.")
         self._offer("auth")
 
-    def _fill_certificate(self) -> None:
-        address = self.values["address"]
+    def _fill_tls(self) -> https.Certificate | None:
+        """Switch to HTTPS if the device requires it, and pin its certificate. Return that, if init has read it."""
+        terminal, address = self.session.terminal, self.values["address"]
         if self.driver == "amt":
             with suppress(ValueError):  # The discovery reports an invalid address.
                 address = Amt.with_default_port(address)
-        if address.startswith("https:") and not _TLS_OPTIONS & self.values.keys():
-            self._discover("certificateSha256", lambda: discovery.certificate_fingerprint(address))
+        # With the http driver, any request could be a power command.
+        if self.driver != "http" and (secure_address := https.redirected_address(address)):
+            address = self.values["address"] = secure_address
+            terminal.print(f"  The device requires HTTPS. Using {self.driver}.address: {address}")
+        if not address.startswith("https:") or _TLS_OPTIONS & self.values.keys():
+            return None
+        try:
+            certificate = https.read_certificate(address)
+        except discovery.DiscoveryError as error:
+            self._ask("certificateSha256", problem=f"Could not discover it: {error}.")
+            return None
+        if certificate.needs_legacy_tls and not self.values.get("legacyTls"):
+            problem = f"{address} supports only outdated TLS versions or ciphers."
+            if not terminal.confirm(f"  {problem} Allow them?", default=False):
+                raise UsageError(
+                    f"{problem} Update its firmware, or add --set {self.machine.name}:{self.driver}.legacyTls=true."
+                )
+            self.values["legacyTls"] = True
+        self._discover("certificateSha256", lambda: certificate.fingerprint)
+        return certificate
+
+    def _prefer_ca(self, certificate: https.Certificate, secret_name: str) -> None:
+        """Replace the pin with the certificate's CA if possible, because a pin stops working at the next renewal."""
+        credentials, terminal = self.session.credentials, self.session.terminal
+        stored = credentials.stored_ca(secret_name)
+        ca = certificate.public_ca() if stored is None else stored
+        question = "  Proxmox renews this certificate. If the fingerprint is correct, log in and read its CA?"
+        can_read_ca = stored is None and self.driver == "proxmox" and certificate.is_from_proxmox
+        if can_read_ca and terminal.confirm(question, default=True):
+            ca = certificate.proxmox_ca(credentials.proxmox_login(self.values["secretName"]))
+        if ca and certificate.is_verified_by(ca):
+            if stored is None:
+                credentials.new[secret_name] = {"ca.crt": ca}
+            del self.values["certificateSha256"]
+            self.values["caSecretName"] = secret_name
+            terminal.print(f"  Trusting its CA instead, which also accepts a renewed certificate: Secret {secret_name}")
+        elif ca or certificate.is_from_proxmox:
+            names = f" ({', '.join(certificate.names)})" if certificate.names else ""
+            terminal.print(
+                f"  Warning: Power commands fail when the device renews this certificate. Use one of its names{names} "
+                f"in address, and set caSecretName. See {docs_link('guides/power/index.md#certificates')}."
+            )
 
     def _fill_relay(self) -> None:
         """Ask when the relay may remove power. Removing it from a running system always needs the user's consent."""

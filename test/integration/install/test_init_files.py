@@ -195,7 +195,7 @@ def test_every_machine_gets_the_settings_of_the_sample_or_a_warning(lab):
 @pytest.mark.exhaustive
 def test_sample_that_was_applied_with_kubectl_is_reported_with_the_command_that_deletes_it(lab):
     example = (ROOT / "examples/ollama/pool.yaml").read_text().replace("ollama", lab.pool)
-    flags = [lab.machine("m"), *plug_flags(f"{lab.pool}.invalid")]
+    flags = [lab.machine("m"), *plug_flags(lab.pool)]
     lab.file.write_text(example)
     lab.cluster.kubectl("apply", "-f", str(lab.file))
 
@@ -215,7 +215,7 @@ def test_host_keeps_the_edits_of_its_sample_and_its_dependents(lab):
     lab.pool_flags = [f"--file={lab.file}", "--pool=hypervisors"]
 
     with socket.create_server(("127.0.82.2", 0)) as service:
-        lab.init("host", "--address={}:{}".format(*service.getsockname()), *plug_flags("host.invalid"))
+        lab.init("host", "--address={}:{}".format(*service.getsockname()), *plug_flags("host"))
 
     slots = {name: slot["spec"] for name, slot in slots_in(lab.file).items()}
     assert (slots["host"]["probe"]["aliases"], slots["vm-1"]["dependsOn"]) == (["pve.lan"], ["host"])

@@ -16,7 +16,7 @@ from devices.process import ServerProcess, tcp_ready
 from devices.scripted import serving
 from driver_pages import PageCommand
 
-from homelab_autoscaler.cli.init.discovery import certificate_fingerprint
+from homelab_autoscaler.cli.init.https import read_certificate
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import ExitCode
 from kube_sandbox.net import free_port
@@ -144,6 +144,7 @@ def test_server_without_secure_renegotiation_needs_the_opt_in(runner, certificat
     try:
         assert runner.switch(pc, PowerAction.QUERY, pc.secrets | trusted.secret, **settings) is ExitCode.CREDENTIALS
         assert_names_the_setting(runner.messages[-1])
+        assert read_certificate(settings["address"]).needs_legacy_tls
         runner.switch(bmc, PowerAction.QUERY, bmc.secrets | trusted.secret, legacyTls=True, **settings)
         assert "not a JSON object" in runner.messages[-1], "the driver should have received the server's HTML page"
     finally:
@@ -169,7 +170,9 @@ def test_device_that_disconnects_during_the_handshake_is_retried(runner, tmp_pat
 
 def test_init_and_the_documented_commands_find_the_fingerprint(nginx, certificates):
     expected = trust(certificates, "strong", "certificateSha256").settings["certificateSha256"]
-    assert certificate_fingerprint(f"https://127.0.0.1:{nginx['tls-1.0']}") == expected
+    assert read_certificate(f"https://127.0.0.1:{nginx['tls-1.0']}").fingerprint == expected
+    outdated = {name for name, port in nginx.items() if read_certificate(f"https://127.0.0.1:{port}").needs_legacy_tls}
+    assert outdated == SERVERS.keys() - {"current", "only-small-key"}, "a pin accepts a small key"
     for command, example, server in (
         (PageCommand("redfish.md", "openssl s_client -connect"), "10.0.0.21:443", "current"),
         (PageCommand("redfish.md", "openssl s_client -cipher"), "10.0.0.21:443", "tls-1.0"),

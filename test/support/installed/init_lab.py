@@ -102,8 +102,9 @@ class Lab:
         return {obj.name for obj in self.cluster.client.list(kind, POOLS_NAMESPACE).items if self.pool in obj.name}
 
 
-def plug_flags(address):
-    return ["--power=plug", "--set=plug.kind=shelly", f"--set=plug.address={address}", "--set=plug.cutRunning=true"]
+def plug_flags(name):
+    address = f"--set=plug.address={name}.invalid"  # init sends a request to it.
+    return ["--power=plug", "--set=plug.kind=shelly", address, "--set=plug.cutRunning=true"]
 
 
 def add_app(cluster, name, volume, annotations=None):
