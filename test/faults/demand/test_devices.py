@@ -161,7 +161,7 @@ def test_gpu_is_forgotten_after_three_long_boots_in_a_row_without_it(cluster):
     assert cluster.condition(cluster.slot(), SlotCondition.NODE_FEATURES_MISSING) is None
     assert [boot_without_gpu(seconds) for seconds in (610, 60, 610)] == [1, 1, 2]
     add_gpu_pod(cluster)
-    cluster.run(0.2)
+    cluster.run(0.05)
     assert explain(cluster).slot is not None
     delete_pod(cluster)
     assert boot_without_gpu(610) is None
