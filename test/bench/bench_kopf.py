@@ -161,6 +161,6 @@ def main() -> None:
     cpu, elapsed = measure("ours.py")
     kopf_cpu, kopf_elapsed = measure("with_kopf.py")
     per_object = f"{cpu / OBJECTS * 1000:.2f} ms / {kopf_cpu / OBJECTS * 1000:.2f} ms"
-    report(f"CPU per object, runtime / kopf ({per_object})", cpu / kopf_cpu, 0.6)
+    report(f"CPU per object, runtime / kopf ({per_object})", cpu / kopf_cpu, 0.5)
     title = f"end to end, runtime / kopf ({elapsed:.2f} s / {kopf_elapsed:.2f} s)"
     report(title, elapsed / kopf_elapsed, 1, strict=True)

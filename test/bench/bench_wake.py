@@ -33,7 +33,7 @@ POOLS = {"demand": {"wakeOnDemand": {"pods": "All"}}, "scaled": {}}
 PODS = 1 if BRIEF else 20
 """Pods and machines in each pool. Each pod needs a machine of its own."""
 INTERVAL = 3.3
-"""Seconds between two pods of a pool. Each pod waits for a whole batch window, and for another part of a scan."""
+"""Seconds between two pods of a pool. Each pod has its own batch, and waits for another part of a scan."""
 TIMEOUT = 120
 
 
@@ -104,4 +104,4 @@ def main() -> None:
     for title, seconds in (("wake on demand", on_demand), ("simulated Cluster Autoscaler", scaled)):
         print(f"{title}: median {percentile(seconds, 50):.2f} s, p95 {percentile(seconds, 95):.2f} s")
     print(f"load average: {os.getloadavg()[0]:.1f}")
-    report("pod Unschedulable until Job unsuspended, wake on demand, p95", percentile(on_demand, 95), 1.5, "s")
+    report("pod Unschedulable until Job unsuspended, wake on demand, p95", percentile(on_demand, 95), 0.5, "s")

@@ -47,7 +47,7 @@ class Reply(NamedTuple):
 
     Attributes:
         status: The HTTP code.
-        headers: The headers, with names in lower case.
+        headers: The headers. Their names are case-insensitive.
         body: The body, or its beginning if `rest` is set.
         rest: The remainder of a body that is longer than the request's `max_body`. Read it to its end, or close it.
     """
@@ -212,8 +212,7 @@ class Transport:
 
 
 def _read_reply(response: urllib3.BaseHTTPResponse, max_body: int | None = None) -> Reply:
-    headers = {name.lower(): value for name, value in response.headers.items()}
-    return Reply(response.status, headers, response.read(max_body))
+    return Reply(response.status, response.headers, response.read(max_body))
 
 
 def _may_have_been_sent(error: Exception) -> bool:
