@@ -14,15 +14,19 @@ import jsonschema_rs
 import pytest
 import yaml
 from doc_snippets import DOCS, code_blocks
+from sample_history import observe_requests
 from sample_homelab import ZONE, open_url, read_url, serve_web_ui
 from typer.testing import CliRunner
 
+from homelab_api.core import Pod
 from homelab_autoscaler.cli.commands import explain
 from homelab_autoscaler.cli.connection import connected
 from homelab_autoscaler.runtime import ApiError
+from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.views.operator import read_operator
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
+from homelab_autoscaler.web.standalone import standalone_source
 from homelab_simulation.demo.processes import ChildProcesses
 
 SCHEMA = json.loads((DOCS / "api-v1.schema.json").read_text())
@@ -58,6 +62,15 @@ def wait_for_origin(homelab, children, dashboard):
     )
     read_url(url[0])
     return url[1]
+
+
+def test_status_and_dashboard_read_no_pods(homelab, monkeypatch):
+    requests = observe_requests(monkeypatch, Pod)
+    with connected(str(homelab.plane.kubeconfig)) as (client, _, clock):
+        read_pool_snapshot(client, "homelab", clock)
+        cache = standalone_source(client, "homelab", clock, Settings()).cache
+    assert requests == []
+    assert Pod not in {informer.kind for informer in cache.informers()}
 
 
 @pytest.mark.slow

@@ -33,7 +33,7 @@ def read_views(cluster):
     snapshot = read_pool_snapshot(cluster.client, "lab", cluster.clock)
     snapshot = replace(snapshot, reclaims=tuple(cluster.client.list(NodeReclaim, "lab").items), unread=frozenset())
     reader = MachineDetailReader(cluster.client, cluster.clock, Settings(), ScheduleStateCache(), ())
-    device = DeviceReader(Settings(), ()).read(replace(snapshot, jobs=(), pods=()))["machine_lab_m"]
+    device = DeviceReader(Settings(), ()).read(replace(snapshot, jobs=()))["machine_lab_m"]
     topics = Topics("home", "homeassistant", "uid")
     sensors = json.loads(device_messages(topics, device, None)[topics.state(device.id)])
     return reader.read(find_machine(snapshot, "lab", "m"), snapshot), sensors

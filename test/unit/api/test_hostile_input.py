@@ -157,6 +157,12 @@ def test_unsupported_value_is_shortened():
     assert 0 < len(machine.spec.unsupported_reason) < 200
 
 
+@pytest.mark.parametrize(("text", "year"), [("8999-12-31T23:00:00-23:00", 9000), ("1000-01-01T01:00:00+23:00", 1000)])
+def test_time_is_clamped_when_only_its_offset_puts_it_out_of_range(text, year):
+    at = CoreNode.from_json({"metadata": {"creationTimestamp": text}}).metadata.creation_timestamp
+    assert at.isoformat() == f"{year}-01-01T00:00:00+00:00"
+
+
 @pytest.mark.parametrize("text", ["9999-12-31T23:59:59-23:59", "0001-01-01T00:00:00+23:59"])
 def test_any_duration_can_be_added_to_a_time_from_an_object(text):
     at = CoreNode.from_json({"metadata": {"creationTimestamp": text}}).metadata.creation_timestamp
