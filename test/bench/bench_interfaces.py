@@ -39,13 +39,14 @@ def parse_arguments() -> argparse.Namespace:
 
 @contextmanager
 def home_in_use(scale: int, options: argparse.Namespace, webhook_port: int) -> Iterator[ObservedCluster]:
-    """Yield a cluster whose operator has adopted the machines, and was stopped before the pending pods appeared."""
+    """Yield a cluster whose operator has adopted the machines, and was stopped before the pods appeared."""
     with real_cluster() as cluster, ExitStack() as stack:
         shares = [stack.enter_context(serve(lambda _: None, NAS_HOST.format(part + 1))) for part in range(scale)]
         ports = [share.getsockname()[1] for share in shares]
         home = Home(cluster.client, options.seed, ports, full_histories=options.full_histories)
-        home.create()
+        home.create_machines()
         manager.adopt_machines(cluster, home, webhook_port)
+        home.create_running_pods()
         cluster.start_component("kube-scheduler", "--kube-api-qps=1000")
         home.create_pending_pods()
         cluster.children.stop_named("kube-scheduler")
@@ -59,8 +60,8 @@ def measure(scale: int, options: argparse.Namespace) -> Results:
         manager.measure_start(cluster, webhook_port, results)
         manager.measure_metrics(cluster, results)
         webhook.measure(cluster, webhook_port, results)
-        provider.measure(cluster, results)
         commands.measure(cluster, commands.WITH_OPERATOR, results)
+        provider.measure(cluster, results)  # Last, because it begins a drain.
         manager.stop_and_keep_lease(cluster)
         web.measure(cluster, results)
         commands.measure(cluster, commands.WITHOUT_OPERATOR, results)

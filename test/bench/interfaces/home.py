@@ -100,8 +100,8 @@ class Home:
                 group = f"{role}-{part}" if has_own_pool else role
                 yield Machine(f"{role}-{part}-{number}", role, group, self._randoms[part].choice(sizes), is_on)
 
-    def create(self) -> None:
-        """Create everything except the pending pods."""
+    def create_machines(self) -> None:
+        """Create the pools, slots, schedules, histories and nodes."""
         for namespace in (*_NAMESPACES, names.DEFAULT_NAMESPACE):
             self._post("/api/v1/namespaces", {"metadata": {"name": namespace}})
         self._post(f"/api/v1/namespaces/{POOL_NAMESPACE}/secrets", pool.credentials())
@@ -112,15 +112,21 @@ class Home:
             if machine.role in {"rack", "desks"}:
                 spec["template"] = {"capacity": machine.capacity}
             self._client.create_json(Group, {"metadata": {"name": machine.pool}, "spec": spec}, POOL_NAMESPACE)
-        owners = {name: self._create_daemon_set(name) for name in _DAEMONS}
         for part, machines in enumerate(self._parts):
             for machine, boots in zip(machines, _BOOTS, strict=True):
                 self._create_slot(part, machine)
                 self._create_history(machine, MAX_BOOTS if self._full_histories else boots)
-            nodes = [Machine(f"small-{part}-{number}", "small", "", 4, is_on=True) for number in range(_ALWAYS_ON)]
-            nodes += [machine for machine in machines if machine.is_on and machine.cpus]
-            _in_parallel(self._create_node, nodes)
-            _in_parallel(self._create_running_pod, self._running_pods(part, nodes, owners))
+            _in_parallel(self._create_node, self._nodes(part))
+
+    def _nodes(self, part: int) -> list[Machine]:
+        always_on = [Machine(f"small-{part}-{number}", "small", "", 4, is_on=True) for number in range(_ALWAYS_ON)]
+        return always_on + [machine for machine in self._parts[part] if machine.is_on and machine.cpus]
+
+    def create_running_pods(self) -> None:
+        """Create the DaemonSets, and fill the nodes with pods."""
+        owners = {name: self._create_daemon_set(name) for name in _DAEMONS}
+        for part in range(len(self._parts)):
+            _in_parallel(self._create_running_pod, self._running_pods(part, self._nodes(part), owners))
 
     def create_pending_pods(self) -> None:
         """Create the pending pods, and wait until a running scheduler has marked them as unschedulable."""

@@ -41,7 +41,7 @@ def adopt_machines(cluster: ObservedCluster, home: Home, webhook_port: int) -> N
     def is_adopted() -> bool:
         return {slot.name: slot.status.phase for slot in cluster.client.list(Node, POOL_NAMESPACE).items} == expected
 
-    until(is_adopted, every=1)
+    until(is_adopted, 300, every=2)
     until_idle(cluster)
     cluster.children.stop_named("manager")
 

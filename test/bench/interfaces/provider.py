@@ -56,7 +56,7 @@ def measure(cluster: ObservedCluster, results: Results) -> None:
         for method, request in _READS.items():
             results.measure(f"provider: {method}", partial(call, method, request))
         for method, request in _WRITES.items():  # They always run, so that a selection does not change the home.
+            until_idle(cluster)
             cost = call(method, request)
             if results.wants(f"provider: {method}"):
                 results[f"provider: {method}"] = cost
-            until_idle(cluster)
