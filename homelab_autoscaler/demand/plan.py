@@ -32,7 +32,6 @@ from homelab_autoscaler.demand.freed_room import FreedRoom, RoomWait
 from homelab_autoscaler.demand.idle_claims import MIN_SIZE
 from homelab_autoscaler.demand.machine_needs import MachineNeeds
 from homelab_autoscaler.demand.pod_fit.choice import Choice, choose_machines
-from homelab_autoscaler.demand.pod_fit.devices import with_unknown_machines
 from homelab_autoscaler.demand.pod_fit.fit import why_unfit
 from homelab_autoscaler.demand.pod_fit.matching import Matcher, PendingPod
 from homelab_autoscaler.demand.pod_fit.packing import MachineOption
@@ -222,15 +221,15 @@ class WakePlanner:
         return plan
 
     def waiting_pods(self, slot: Node, claim: NodeClaim | None) -> list[PodSummary]:
-        """Return the pods that wait for one machine that no pod names or mounts. Call this before `plan`.
+        """Return the pods that wait for one machine. The caller checks the pods that name or mount it.
 
-        Without a claim, the machine counts as running, even if the view does not show that. Each step of a drain asks
-        this, so the other machines are looked at only if a pod may use this one.
+        Without a claim, the machine counts as running, even if the view does not show that. Use a new planner, because
+        that state is cached. Each step of a drain asks this, so a plan is made only if a pod may use the machine.
         """
         if self._view.group_of(slot) is None:
             return []
         alone = Matcher([self._machine(self._candidates.of(slot, is_running=claim is None))], ())
-        pending = (replace(entry, needs=with_unknown_machines(entry.needs, ())) for entry in self._unschedulable)
+        pending = (entry.allowing_unknown_drivers(()) for entry in self._unschedulable)
         if not (any(map(alone.candidates, pending)) or self.needs.of_silent_node(slot)):
             return []
         plan = self.plan()

@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.meta import abbreviate
-from homelab_autoscaler.demand.pod_fit.devices import with_unknown_machines
 from homelab_autoscaler.demand.pod_fit.matching import Matcher
 from homelab_autoscaler.demand.pod_fit.packing import Item, Packer
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
@@ -19,6 +18,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.demand.pod_fit.matching import PendingPod
     from homelab_autoscaler.demand.pod_fit.packing import MachineOption, Packing
     from homelab_autoscaler.demand.pod_fit.pods import PodSummary
+    from homelab_autoscaler.demand.pod_fit.topology import PodTopology
 
 MAX_PODS: Final = 1000
 """The most pending pods in one plan."""
@@ -74,14 +74,11 @@ def choose_machines(
         explain: The key of a pod for which to fill in `Choice.rejected`.
     """
     matcher, topology = Matcher(machines, other_nodes), topology or Topology((), ())
-    pods, postponed = _split_at_limit(pods, matcher, limits)
+    pods, postponed = _split_at_limit(pods, matcher, limits, topology)
     choice = _choose(pods, matcher, limits, topology, explain)
     # A machine whose DRA drivers are unknown is only for the pods that the other machines cannot take.
     rooms = [machine.room for machine in machines]
-    relaxed = [
-        replace(entry, needs=with_unknown_machines(entry.needs, rooms)) if entry.pod.key in choice.unplaced else entry
-        for entry in pods
-    ]
+    relaxed = [entry.allowing_unknown_drivers(rooms) if entry.pod.key in choice.unplaced else entry for entry in pods]
     if relaxed != pods:
         second = _choose(relaxed, matcher, limits, topology, explain)
         choice = replace(second, pinned=choice.pinned | second.pinned)
@@ -93,32 +90,43 @@ def choose_machines(
 
 
 def _split_at_limit(
-    pods: Sequence[PendingPod], matcher: Matcher, limits: Mapping[str, int]
+    pods: Sequence[PendingPod], matcher: Matcher, limits: Mapping[str, int], topology: Topology
 ) -> tuple[list[PendingPod], list[PendingPod]]:
     """Return the pods of this plan, and those that wait for a later one.
 
-    Pods that can use no machine come last. Otherwise, a broken CronJob could keep all newer pods waiting.
+    Pods that would get no machine even without the others come last. Otherwise, a broken CronJob could keep all newer
+    pods waiting.
     """
     limit = min(MAX_PODS, max(1, MAX_PAIRS // max(1, len(matcher.machines))))
     if len(pods) <= limit:
         return list(pods), []
 
-    def can_use_machine(entry: PendingPod) -> bool:
-        is_pinned = matcher.tied_machine(entry) is not None
-        return any(m.is_requested or m.may_wake(limits, is_pinned=is_pinned) for m in matcher.candidates(entry))
-
     by_age = sorted(pods, key=lambda entry: (str(entry.pod.metadata.creation_timestamp), entry.pod.key))
-    servable = {entry.pod.key for entry in islice(filter(can_use_machine, by_age), limit)}
+    rooms = [machine.room for machine in matcher.machines]
+    requested = [machine.room for machine in matcher.machines if machine.is_requested]
+
+    def fits_alone(entry: PendingPod, constraint: PodTopology) -> bool:
+        is_pinned = matcher.tied_machine(entry) is not None
+        candidates = matcher.candidates(entry.allowing_unknown_drivers(rooms))
+        usable = [m.room for m in candidates if m.is_requested or m.may_wake(limits, is_pinned=is_pinned)]
+        return bool(usable) and not all(map(constraint.checker(requested), usable))
+
+    constrained = zip(by_age, _constrain(by_age, matcher, topology), strict=True)
+    fitting = (entry.pod.key for entry, constraint in constrained if fits_alone(entry, constraint))
+    servable = set(islice(fitting, limit))
     by_age.sort(key=lambda entry: entry.pod.key not in servable)
     return by_age[:limit], by_age[limit:]
+
+
+def _constrain(pods: Sequence[PendingPod], matcher: Matcher, topology: Topology) -> list[PodTopology]:
+    return topology.constrain([entry.pod for entry in pods], [m.room for m in matcher.machines if not m.obstacle])
 
 
 def _choose(
     pods: Sequence[PendingPod], matcher: Matcher, limits: Mapping[str, int], topology: Topology, explain: str
 ) -> Choice:
-    choice, items, machines = Choice(), {}, matcher.machines
-    constraints = topology.constrain([entry.pod for entry in pods], [m.room for m in machines if not m.obstacle])
-    for entry, constraint in zip(pods, constraints, strict=True):
+    choice, items = Choice(), {}
+    for entry, constraint in zip(pods, _constrain(pods, matcher, topology), strict=True):
         if tied := matcher.tied_machine(entry):
             choice.pinned[entry.pod.key] = tied.name
         items[entry.pod.key] = Item(entry.needs, matcher.candidates(entry), constraint, is_pinned=tied is not None)
@@ -131,7 +139,7 @@ def _choose(
         return not item.is_pinned, -entry.pod.state.priority, freedom, -size, entry.pod.key
 
     ordered = sorted(pods, key=urgency)
-    packing = Packer([items[entry.pod.key] for entry in ordered], machines, limits).pack()
+    packing = Packer([items[entry.pod.key] for entry in ordered], matcher.machines, limits).pack()
     for entry in ordered:
         key, item = entry.pod.key, items[entry.pod.key]
         machine = packing.machine_of.get(item)

@@ -90,7 +90,7 @@ class Devices:
         self._pods = pods
 
     def with_drivers(self, room: Room, slot: Node | None = None, node: CoreNode | None = None) -> Room:
-        """Return a room without pods with the devices that its node has now. For a machine, add the remembered ones."""
+        """Add a node's DRA devices to its room, before pods are subtracted. A slot adds the remembered ones."""
         if not self._classes:
             return room
         record = RememberedNode.read(slot)
@@ -142,7 +142,7 @@ class Devices:
         if not served:
             return needs
         rules = (self._rule_for(self._served[name], name) for name in served)
-        devices = (DeviceNeed(name, self._counted(self._served[name]), amount) for name, amount in served.items())
+        devices = (DeviceNeed(name, self._countable(self._served[name]), amount) for name, amount in served.items())
         return needs._replace(
             requests=tuple(entry for entry in needs.requests if entry[0] not in served),
             rules=(*needs.rules, *(rule for rule in rules if () not in rule.terms)),
@@ -154,8 +154,8 @@ class Devices:
         return self._claims.get((pod.namespace, name)) or self._templates.get((pod.namespace, template))
 
     @cached_property
-    def _first_users(self) -> dict[tuple[str, str], str]:
-        """For each ResourceClaim, the name of the one pod for which its devices count. Pods on a node come first."""
+    def _charged_pods(self) -> dict[tuple[str, str], str]:
+        """For each ResourceClaim, the name of the one pod for which its devices count. One on a node is preferred."""
         users = (pod for pod in self._pods if pod.state.resource_claims and not pod.ended)
         ordered = sorted(users, key=lambda pod: (bool(pod.occupied_node), not pod.deleting, pod.name))
         return {(pod.namespace, name): pod.name for pod in ordered for name, _ in pod.state.resource_claims if name}
@@ -165,9 +165,9 @@ class Devices:
         # Each entry that has no claim yet gets its own one.
         for name, template in (*dict.fromkeys(e for e in entries if e[0]), *(e for e in entries if not e[0])):
             source = self._source(pod, name, template)
-            if source and self._first_users.get((pod.namespace, name), pod.name) == pod.name:
+            if source and self._charged_pods.get((pod.namespace, name), pod.name) == pod.name:
                 for options in filter(None, source.requests or ()):
-                    yield DeviceNeed("", self._counted(self._drivers_of(options)), min(o.amount for o in options))
+                    yield DeviceNeed("", self._countable(self._drivers_of(options)), min(o.amount for o in options))
 
     def _needs_of(self, source: DeviceRequests | None) -> Needs:
         if source is None or source.deleting:
@@ -192,8 +192,8 @@ class Devices:
         slices = (entry for entry in self._slices_by_node.get("", ()) if entry.driver and entry.device_count)
         return [term for entry in slices if drivers is None or entry.driver in drivers for term in entry.shared_with]
 
-    def _counted(self, drivers: Drivers) -> Drivers:
-        """Return no drivers if the devices may be outside the pod's node, because then its count proves nothing."""
+    def _countable(self, drivers: Drivers) -> Drivers:
+        """Return the drivers whose devices to count, or none if nodes share their devices."""
         return frozenset() if self._shared_with(drivers) else drivers
 
     def _rule_for(self, drivers: Drivers, resource: str = "") -> NodeRule:

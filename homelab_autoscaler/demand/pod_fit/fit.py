@@ -36,7 +36,7 @@ _UNKNOWN_LABELS: Final = Rejection(
 
 @dataclass(frozen=True, slots=True)
 class Room:
-    """What a node offers to further pods. `demand.rooms` builds it.
+    """What a node offers to further pods. `pod_fit.rooms` builds it.
 
     Attributes:
         labels: The node's labels, and its name under the key `NODE_NAME`.

@@ -1,9 +1,10 @@
-"""Finds the machines that a pending pod may use, wherever other pods are placed. See docs/design/pod-fit.md."""
+"""Finds the machines that a pending pod may use, regardless of other pending pods. See docs/design/pod-fit.md."""
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api import names
+from homelab_autoscaler.demand.pod_fit.devices import with_unknown_machines
 from homelab_autoscaler.demand.pod_fit.fit import is_selected, why_unfit
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 
@@ -31,6 +32,10 @@ class PendingPod:
     pod: PodSummary
     needs: Needs
     excluded: Mapping[str, Rejection] = field(default_factory=dict)
+
+    def allowing_unknown_drivers(self, rooms: Sequence[Room]) -> PendingPod:
+        """Return the pod with the needs of `with_unknown_machines`."""
+        return replace(self, needs=with_unknown_machines(self.needs, rooms))
 
 
 class _Fit(NamedTuple):

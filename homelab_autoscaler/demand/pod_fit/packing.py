@@ -21,6 +21,8 @@ _SEARCH_EFFORT: Final = 300_000
 """How many pairs of a pod and a machine are tried before the search for a better set of machines ends."""
 _MAX_ROUNDS: Final = 12
 """How often the same pods are packed until the result is stable. It usually is after two rounds."""
+_MIN_PASSES: Final = 4
+"""How often even a large plan tries to place a pod with a topology spread."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -101,6 +103,7 @@ class Packer:
         self._requested = [machine for machine in machines if machine.is_requested]
         self._limits = limits
         self._effort = 0
+        self._passes = _MIN_PASSES + _SEARCH_EFFORT // max(1, 10 * len(items) * len(machines))
 
     def pack(self) -> Packing:
         """Place the pods on the largest machines, and then look for fewer or cheaper ones."""
@@ -137,14 +140,14 @@ class Packer:
             items = items_on[machine]
             added.remove(machine)
             others = self._substitutes(added, items, _total_requests(items))
-            added.add(next((other for other in others if all(other in item.candidates for item in items)), machine))
+            added.add(next((other for other in others if _takes_all(other, items)), machine))
         return added
 
     def _substitutes(
         self, kept: AbstractSet[MachineOption], items: Collection[Item], missing: Mapping[str, int]
     ) -> Iterator[MachineOption]:
         """Yield the machines that have the missing resources and may be woken beside `kept`, cheapest first."""
-        limits = self._places_left(kept)
+        limits = self._remaining_limits(kept)
         for machine in self._rank:
             if machine.is_requested or machine in kept:
                 continue
@@ -176,8 +179,11 @@ class Packer:
     def _first_fit(self, added: AbstractSet[MachineOption]) -> Packing:
         """Place the pods in order. A pod that its topology spread rejects may fit after other pods are placed."""
         packing = Packing({machine: machine.room for machine in (*self._requested, *added)})
-        waiting, limits = self._items, self._places_left(added)
-        while len(left_over := [item for item in waiting if not self._place(item, packing, limits)]) < len(waiting):
+        waiting, limits = self._items, self._remaining_limits(added)
+        for _ in range(self._passes):
+            left_over = [item for item in waiting if not self._place(item, packing, limits)]
+            if len(left_over) == len(waiting):
+                break
             waiting = [item for item in left_over if item.topology.spread]
         return packing
 
@@ -199,7 +205,7 @@ class Packer:
                 return True
         return False
 
-    def _places_left(self, added: Iterable[MachineOption]) -> dict[str, int]:
+    def _remaining_limits(self, added: Iterable[MachineOption]) -> dict[str, int]:
         """Return the limits that remain after these machines are woken."""
         woken = Counter(machine.pool for machine in added)
         return {pool: limit - woken[pool] for pool, limit in self._limits.items()}
@@ -207,6 +213,15 @@ class Packer:
     def _sort_key(self, added: Collection[MachineOption]) -> tuple[int, Decimal | int, list[int]]:
         """Return the sort key of a set of machines: the fewest, then the cheapest, then the preferred ones."""
         return len(added), sum(machine.cost for machine in added), sorted(self._rank[machine] for machine in added)
+
+
+def _takes_all(machine: MachineOption, items: Iterable[Item]) -> bool:
+    room = machine.room
+    for item in items:
+        if machine not in item.candidates or why_full(item.needs, room):
+            return False
+        room = room.with_pods([item.needs])
+    return True
 
 
 def _total_requests(items: Iterable[Item]) -> Counter[str]:

@@ -134,7 +134,7 @@ class _Scope(NamedTuple):
 
 
 class _Domains:
-    """Counts pods by domain. A node that a plan uses counts as expected, and every other Node as it is now."""
+    """Counts pods by domain. It uses the expected labels of the plan's nodes, and the current labels of all others."""
 
     def __init__(
         self, current: Iterable[Room], expected: Iterable[Room], running: Sequence[PodSummary], gone: Collection[str]

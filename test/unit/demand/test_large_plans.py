@@ -79,6 +79,21 @@ def test_large_plan_wakes_the_cheapest_machines_that_are_large_enough():
     assert sorted(result.wake) == sorted(f"small-{number}" for number in range(40))
 
 
+def test_spread_that_needs_many_passes_gets_them_only_in_a_small_plan(monkeypatch):
+    def choose(count):
+        machines = [machine(f"m{n}", 64, labels={"zone": "ab"[n % 2]}) for n in range(count // 10)]
+        spec = {"cpu": "10m", "memory": "1Mi", "metadata": {"labels": {"app": "web"}}}
+        spec |= spread("zone", nodeAffinityPolicy="Ignore", minDomains=2)
+        pods = [pending(f"{z}{n}", nodeSelector={"zone": z}, **spec) for z in "ab" for n in range(count // 2)]
+        return choose_machines(pods, machines, {})
+
+    assert len(choose(60).placed) == 60
+    attempts, place = [], packing.Packer._place
+    monkeypatch.setattr(packing.Packer, "_place", lambda *arguments: attempts.append(None) or place(*arguments))
+    assert len(choose(600).wake) == 2
+    assert len(attempts) < 30 * 600
+
+
 def aged(count, first_minute=0, **spec):
     """Return pods from the oldest to the newest. Their names have the opposite order."""
     minutes = range(first_minute, first_minute + count)
@@ -107,6 +122,7 @@ def test_oldest_pods_are_served_above_the_limit_and_the_others_get_the_reason(ma
         ({}, {"obstacle": FROZEN}, {}),
         ({}, {"pinned_only": True}, {}),
         ({}, {}, {"lab": 0}),
+        (spread("missing-label"), {}, {}),
     ],
 )
 def test_old_pods_that_can_use_no_machine_do_not_keep_a_new_pod_waiting(spec, fields, limits, monkeypatch):
