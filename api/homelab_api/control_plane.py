@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 # Each marker's key, with the value that it needs, or None for any value.
 MARKERS: Final = {
-    **dict.fromkeys(CONTROL_PLANE_LABELS),  # Also the keys of the control plane taints.
+    **dict.fromkeys(CONTROL_PLANE_LABELS),
     "etcd.k3s.cattle.io/node-name": None,  # k3s, an annotation of etcd members
     "etcd.rke2.cattle.io/node-name": None,  # RKE2, the same
     "k8sd.io/role": "control-plane",  # Canonical Kubernetes

@@ -38,6 +38,7 @@ from homelab_autoscaler.lifecycle.status.writer import SlotStatusWriter
 from homelab_autoscaler.saved.keeper import SettingsKeeper
 from homelab_autoscaler.saved.store import Store
 from homelab_autoscaler.slot.node_protection import NodeProtection
+from homelab_autoscaler.slot.tolerations import OWN_TOLERATIONS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -51,6 +52,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.rules.requests import ScheduleLookup, SourceRow
     from homelab_autoscaler.runtime import Manager, Reconciler, Request
     from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.slot.tolerations import TaintToleration
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -63,6 +65,7 @@ class LifecycleOptions:
         own_namespace: The namespace of the operator, which holds the saved settings.
         own_node: The node that runs this manager, which must not be powered off.
         own_pod: This manager's pod as `<namespace>/<name>`, or "" if unknown.
+        own_tolerations: Returns the tolerations of that pod.
         allowed_nodes: Shell patterns of the node names that the operator may manage. Empty allows all.
         allow_control_plane: Whether slots may use `spec.allowControlPlane`.
     """
@@ -72,6 +75,7 @@ class LifecycleOptions:
     own_namespace: str = names.DEFAULT_NAMESPACE
     own_node: str = ""
     own_pod: str = ""
+    own_tolerations: Callable[[], Sequence[TaintToleration]] = lambda: OWN_TOLERATIONS
     allowed_nodes: tuple[str, ...] = ()
     allow_control_plane: bool = False
 
@@ -110,6 +114,7 @@ class Dependencies:
             allow_control_plane=options.allow_control_plane,
             own_node=options.own_node,
             own_pod=options.own_pod,
+            own_tolerations=options.own_tolerations,
             nodes=self.cached.nodes.list,
             slots_for_node=self.cached.slots_for_node,
         )

@@ -13,9 +13,11 @@ from homelab_api import names
 from homelab_api.core import Pod
 from homelab_autoscaler.runtime.client.patch import MergePatch
 from homelab_autoscaler.runtime.errors import ApiError
+from homelab_autoscaler.slot.tolerations import parse_tolerations
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime.client import Client
+    from homelab_autoscaler.slot.tolerations import TaintToleration
 
 log = structlog.get_logger(__name__)
 _TRUE = "true"
@@ -39,6 +41,8 @@ class LeaderLabel:
 
         It is taken from the response to the label patch, and is "" before the first patch.
         """
+        self.tolerations: tuple[TaintToleration, ...] = ()
+        """This pod's tolerations, from the same response."""
         self._client = client
         self._name = name
         self._namespace = namespace
@@ -81,6 +85,7 @@ class LeaderLabel:
         body = {"metadata": {"labels": {names.LABEL_LEADER: value}}}
         patched = self._client.patch(Pod, pod, self._namespace, MergePatch(body))
         if pod == self._name:
+            self.tolerations = parse_tolerations(patched.spec.tolerations)
             self.image = next(
                 (entry.image for entry in patched.spec.containers if entry.name == _MANAGER_CONTAINER), ""
             )

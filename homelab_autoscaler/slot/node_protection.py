@@ -12,13 +12,14 @@ from homelab_api import names
 from homelab_api.control_plane import control_plane_marker, has_control_plane_role
 from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID
 from homelab_autoscaler.slot.remembered_node import is_remembered
-from homelab_autoscaler.slot.tolerations import accepts_own_pods
+from homelab_autoscaler.slot.tolerations import OWN_TOLERATIONS, accepts_own_pods
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
     from homelab_api.core import CoreNode, Pod
     from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.slot.tolerations import TaintToleration
 
 _RECHECK_INTERVAL: Final = 60.0
 
@@ -32,6 +33,7 @@ class NodeProtection:
         allow_control_plane: Whether the installation lets slots use `spec.allowControlPlane`.
         own_node: The node that runs this manager, or "" if unknown.
         own_pod: `<namespace>/<name>` of this manager's pod, or "" if unknown.
+        own_tolerations: Returns the tolerations of that pod.
         nodes: Returns all nodes of the cluster.
         slots_for_node: Returns the slots that name a node.
     """
@@ -40,6 +42,7 @@ class NodeProtection:
     allow_control_plane: bool = False
     own_node: str = ""
     own_pod: str = ""
+    own_tolerations: Callable[[], Sequence[TaintToleration]] = lambda: OWN_TOLERATIONS
     nodes: Callable[[], Iterable[CoreNode]] = tuple
     slots_for_node: Callable[[str], Sequence[Node]] = lambda _: ()
 
@@ -80,12 +83,10 @@ class NodeProtection:
             is_marked = control_plane_marker(node) is not None and not self._is_known_worker(node)
             if has_control_plane_role(node) or is_marked:
                 return f"node {name} is a control plane node"
-        if (
-            name
-            and name == self.own_node
-            and not any(accepts_own_pods(other) for other in self.nodes() if other.name != name)
-        ):
-            return f"node {name} is the only node that can run the operator"
+        if name and name == self.own_node:
+            others = (other for other in self.nodes() if other.name != name)
+            if not any(accepts_own_pods(other, self.own_tolerations()) for other in others):
+                return f"node {name} is the only node that can run the operator"
         return ""
 
     def may_run_jobs(self, name: str, node: CoreNode | None) -> bool:

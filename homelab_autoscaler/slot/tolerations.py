@@ -44,6 +44,10 @@ class TaintToleration(NamedTuple):
         )
 
 
+OWN_TOLERATIONS: Final = tuple(TaintToleration(key) for key in CONTROL_PLANE_TAINTS)
+"""The tolerations of Jobs and of the operator, unless a user has changed them."""
+
+
 def parse_tolerations(entries: Iterable[PodToleration]) -> tuple[TaintToleration, ...]:
     """Return the tolerations of a pod's spec."""
     return tuple(
@@ -52,13 +56,14 @@ def parse_tolerations(entries: Iterable[PodToleration]) -> tuple[TaintToleration
     )
 
 
-def accepts_own_pods(node: CoreNode) -> bool:
-    """Return whether the node is outside all pools and can start the operator or a Job with default tolerations."""
+def accepts_own_pods(node: CoreNode, tolerations: Sequence[TaintToleration] = OWN_TOLERATIONS) -> bool:
+    """Return whether the node is outside all pools, and can start the operator or a Job with these tolerations."""
+    taints = (taint for taint in node.spec.taints if taint.effect != "PreferNoSchedule")
     return (
         node.is_ready
         and not node.spec.unschedulable
         and node.metadata.labels.keys().isdisjoint(names.POOL_NODE_LABELS)
-        and all(taint.effect == "PreferNoSchedule" or taint.key in CONTROL_PLANE_TAINTS for taint in node.spec.taints)
+        and all(any(entry.tolerates(taint) for entry in tolerations) for taint in taints)
     )
 
 

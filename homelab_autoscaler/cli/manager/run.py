@@ -176,6 +176,7 @@ def _build_manager(
         pod_policy=protect_operator(flags.controllers.pod_policy, fetch_own_service_account(manager.client)),
         own_node=job_options.image_node,
         own_pod=leader_label.pod,
+        own_tolerations=lambda: leader_label.tolerations,
         prober=NetworkProber(flags.webhook.probes),
         ups_reader=ups_poller,
         startup_taint_warning=_startup_taint_check(flags.autoscaler, manager, settings) if flags.autoscaler else None,

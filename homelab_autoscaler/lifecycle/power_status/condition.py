@@ -4,6 +4,7 @@
 `Power` condition. `DeviceCooldown` spaces out Jobs that use the same device. See docs/design/power-drivers.md.
 """
 
+from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
@@ -67,7 +68,7 @@ class PowerConditionTracker:
         """
         result = self._pods.driver_exit(job)
         if result is not None and (changes := certificate_changes(snapshot.slot, result.result)):
-            patch_metadata(self._client, snapshot.slot, {"annotations": changes})
+            snapshot = replace(snapshot, slot=patch_metadata(self._client, snapshot.slot, {"annotations": changes}))
         if result is None or result.result.activity is not None:
             return result
         self._record_meters(snapshot, job, result)

@@ -89,6 +89,19 @@ def test_reclaim_request_is_rejected_on_only_node_that_can_run_operator(cluster,
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("claim")
+def test_reclaim_of_operator_node_waits_if_its_own_tolerations_exclude_the_only_other_node(cluster):
+    patch_node(cluster, "host", spec={"taints": TAINTS_BY_DISTRIBUTION["k3s"]})
+    cluster.assembly = replace(cluster.assembly, own_tolerations=lambda: ())
+    run_operator_on_machine(cluster)
+    body = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}, "source": "Manual"}}
+    cluster.client.create_json(NodeReclaim, body, "lab")
+    cluster.run(70)
+    assert not cluster.node().spec.unschedulable
+    assert cluster.get(Pod, "manager") is not None
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("claim")
 def test_manual_reclaim_of_operator_node_waits_for_another_schedulable_node(cluster):
     patch_node(cluster, "host", spec={"unschedulable": True})
     run_operator_on_machine(cluster)
