@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 from observed.cluster import POOL_NAMESPACE, until
 from observed.table import BRIEF
 
-from homelab_api.core import Lease
-from homelab_api.v2alpha1 import Group, Node
+from homelab_api.core import Job, Lease
+from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.runtime import MergePatch
 from interfaces.measure import process_cost, request_cost
@@ -19,8 +19,7 @@ if TYPE_CHECKING:
     from interfaces.home import Home
     from interfaces.measure import Results
 
-_QUIET_SECONDS = 0.5 if BRIEF else 2.0
-_QUIET_CPU_SHARE = 0.05
+_QUIET_SECONDS = 0.5 if BRIEF else 3.0
 
 
 def pid_of(cluster: ObservedCluster) -> int:
@@ -42,7 +41,7 @@ def adopt_machines(cluster: ObservedCluster, home: Home, webhook_port: int) -> N
         return {slot.name: slot.status.phase for slot in cluster.client.list(Node, POOL_NAMESPACE).items} == expected
 
     until(is_adopted, 300, every=2)
-    until_idle(cluster)
+    until_settled(cluster)
     cluster.children.stop_named("manager")
 
 
@@ -61,8 +60,8 @@ def measure_start(cluster: ObservedCluster, webhook_port: int, results: Results)
     record("operator: start until ready")
     until(has_planned, 300, every=0.1)
     record("operator: start and first plan")
-    until_idle(cluster)
-    record("operator: start until the woken machines boot and it is idle")
+    until_settled(cluster)
+    record("operator: start until all woken machines are booting")
 
 
 def measure_metrics(cluster: ObservedCluster, results: Results) -> None:
@@ -71,18 +70,22 @@ def measure_metrics(cluster: ObservedCluster, results: Results) -> None:
         with urllib.request.urlopen(urllib.request.Request(url, headers={"Accept-Encoding": "gzip"})) as response:
             response.read()
 
-    results.measure("operator: GET /metrics", lambda: request_cost(pid_of(cluster), scrape))
+    results.measure("operator: GET /metrics", lambda: request_cost(pid_of(cluster), scrape), is_busy=True)
 
 
-def until_idle(cluster: ObservedCluster) -> None:
-    """Wait until the operator uses almost no CPU time."""
+def until_settled(cluster: ObservedCluster) -> None:
+    """Wait until no claim or Job appears or changes. The operator is then still busy polling the booting machines."""
 
-    def is_idle() -> bool:
-        before = process_cost(pid_of(cluster)).seconds
+    def versions() -> set[str]:
+        listed = (cluster.client.list(kind, POOL_NAMESPACE).items for kind in (NodeClaim, Job))
+        return {obj.metadata.resource_version for objects in listed for obj in objects}
+
+    def is_settled() -> bool:
+        before = versions()
         time.sleep(_QUIET_SECONDS)
-        return process_cost(pid_of(cluster)).seconds - before < _QUIET_CPU_SHARE * _QUIET_SECONDS
+        return versions() == before
 
-    until(is_idle, 300)
+    until(is_settled, 300)
 
 
 def stop_and_keep_lease(cluster: ObservedCluster) -> None:

@@ -43,16 +43,23 @@ class Results(dict[str, Cost]):
     def wants(self, name: str) -> bool:
         return bool(self._pattern.search(name))
 
-    def measure(self, name: str, run: Callable[[], Cost]) -> None:
-        """Store the median CPU time and the highest memory of several runs."""
+    def measure(self, name: str, run: Callable[[], Cost], *, is_busy: bool = False) -> None:
+        """Store the median CPU time and the highest memory of several runs.
+
+        If the process `is_busy` with other work, which can only add time, store the lowest CPU time instead.
+        """
         if not self.wants(name):
             return
+        pick = min if is_busy else statistics.median
         costs: list[Cost] = []
         while len(costs) < MAX_RUNS:
             costs.append(run())
-            if sum(cost.seconds for cost in costs) > (_ENOUGH_SECONDS if len(costs) >= MIN_RUNS else _TOO_MANY_SECONDS):
+            seconds = pick(cost.seconds for cost in costs)
+            self[name] = Cost(seconds, max(cost.mebibytes for cost in costs))
+            if seconds * len(costs) > (
+                _ENOUGH_SECONDS if len(costs) >= MIN_RUNS and not is_busy else _TOO_MANY_SECONDS
+            ):
                 break
-        self[name] = Cost(statistics.median(cost.seconds for cost in costs), max(cost.mebibytes for cost in costs))
 
 
 def process_cost(pid: int) -> Cost:

@@ -9,7 +9,7 @@ from bench_fleet import timed
 from homelab_api import names
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from interfaces.home import POOL, SCALED_NODE
-from interfaces.manager import pid_of, until_idle
+from interfaces.manager import pid_of, until_settled
 from interfaces.measure import check_coverage, request_cost
 
 if TYPE_CHECKING:
@@ -54,9 +54,9 @@ def measure(cluster: ObservedCluster, results: Results) -> None:
             return request_cost(pid_of(cluster), partial(timed, channel, method, request))
 
         for method, request in _READS.items():
-            results.measure(f"provider: {method}", partial(call, method, request))
+            results.measure(f"provider: {method}", partial(call, method, request), is_busy=True)
         for method, request in _WRITES.items():  # They always run, so that a selection does not change the home.
-            until_idle(cluster)
+            until_settled(cluster)
             cost = call(method, request)
             if results.wants(f"provider: {method}"):
                 results[f"provider: {method}"] = cost

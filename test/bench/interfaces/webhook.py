@@ -76,4 +76,4 @@ def measure(cluster: ObservedCluster, port: int, results: Results) -> None:
         for path, is_valid, request in requests:
             send = partial(review, path, request, is_valid=is_valid)
             name = f"webhook: {path}{'' if is_valid else ', rejected'}"
-            results.measure(name, partial(request_cost, pid_of(cluster), send))
+            results.measure(name, partial(request_cost, pid_of(cluster), send), is_busy=True)
