@@ -105,7 +105,10 @@ class Report:
         }
         sections = {title: "\n".join(redactor.clean(entries)) for title, entries in lines.items()}
         for title, entries in objects.items():
-            sections[f"Objects: {title}"] = yaml.safe_dump_all(redactor.clean(entries), allow_unicode=True, width=200)
+            cleaned = redactor.clean(entries)
+            sections[f"Objects: {title}"] = yaml.dump_all(
+                cleaned, Dumper=yaml.CSafeDumper, allow_unicode=True, width=200
+            )
         sections |= {title: redactor.clean_log(log) for title, log in self._logs.items()}
         text = f"Homelab Autoscaler report\n{NOTICE}\n" + "".join(
             f"\n===== {title} =====\n{abbreviate(body.rstrip(), _MAX_SECTION_LENGTH) or '(none)'}\n"

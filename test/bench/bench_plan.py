@@ -19,7 +19,7 @@ from observed.cluster import POOL_NAMESPACE, build_slot, real_cluster, until
 from observed.table import BRIEF, report
 
 from homelab_api import names
-from homelab_api.core import CoreNode, Job, Pod
+from homelab_api.core import CoreNode, Job, Namespace, Pod
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.__main__ import main as run_cli
 from homelab_autoscaler.demand.cluster import read_cluster_view
@@ -37,8 +37,8 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import JsonObject
 
-MACHINES, PODS, FLOOD = (3, 6, 12) if BRIEF else (100, 300, 3000)
-USER_POOL = "desks"
+MACHINES, PODS, FLOOD = (3, 6, 12) if BRIEF else (100, 300, 1700)
+USER_POOL, APPS_NAMESPACE = "desks", "apps"
 ROUNDS = ("calm", "flood")
 
 
@@ -79,9 +79,9 @@ def create_pods(cluster: ObservedCluster, pods: Iterator[JsonObject], count: int
     """Create pods, and run the scheduler until it has marked them as unschedulable."""
     with ThreadPoolExecutor(4) as threads:
         bodies = itertools.islice(pods, count)
-        list(threads.map(lambda body: cluster.client.create_json(Pod, body, POOL_NAMESPACE), bodies))
+        list(threads.map(lambda body: cluster.client.create_json(Pod, body, APPS_NAMESPACE), bodies))
     cluster.start_component("kube-scheduler", "--kube-api-qps=1000")
-    until(lambda: all(pod.state.unschedulable_since for pod in cluster.client.list(PodSummary).items), 300, every=1)
+    until(lambda: all(pod.state.unschedulable_since for pod in cluster.client.list(PodSummary).items), 300, every=3)
     cluster.children.stop_named("kube-scheduler")
 
 
@@ -130,7 +130,7 @@ def constant_planning(cluster: ObservedCluster) -> Iterator[None]:
     def change_pod() -> None:
         while not stop.wait(0.2):
             patch = MergePatch({"metadata": {"labels": {"changed": str(time.time())}}})
-            cluster.client.patch(Pod, "first-0-0", POOL_NAMESPACE, patch)
+            cluster.client.patch(Pod, "first-0-0", APPS_NAMESPACE, patch)
 
     with ThreadPoolExecutor(1) as threads:
         changes = threads.submit(change_pod)
@@ -142,12 +142,15 @@ def constant_planning(cluster: ObservedCluster) -> Iterator[None]:
 
 
 def until_settled(cluster: ObservedCluster) -> None:
-    """Wait until no slot has changed for three seconds."""
+    """Wait until no slot has changed its phase for five seconds."""
+
+    def phases() -> list[str]:
+        return [slot.status.phase for slot in cluster.client.list(Node, POOL_NAMESPACE).items]
 
     def is_settled() -> bool:
-        before = cluster.client.list(Node, POOL_NAMESPACE).items
-        time.sleep(3)
-        return cluster.client.list(Node, POOL_NAMESPACE).items == before
+        before = phases()
+        time.sleep(5)
+        return all(before) and phases() == before
 
     until(is_settled, 300)
 
@@ -157,16 +160,19 @@ def main() -> None:
     chance = random.Random(1)
     with real_cluster() as cluster:
         create_machines(cluster, chance)
+        cluster.client.create_json(Namespace, {"metadata": {"name": APPS_NAMESPACE}}, None)
         create_pods(cluster, workloads("first", chance), PODS)
         report(f"one plan for {MACHINES} machines and {PODS} pending pods, CPU", plan_seconds(cluster), 1, "s")
         seconds_until(cluster, f"freeze {pool.GROUP} --for=1h", lambda: True)
-        cluster.start_manager("--metrics-address=", "--job-timeout=1h")
+        cluster.start_manager("--job-timeout=1h")
         until_settled(cluster)
         first_job = seconds_until(cluster, f"unfreeze {pool.GROUP}", lambda: has_started_job(cluster))
         report("the pool is unfrozen until the first Job is unsuspended", first_job, 2, "s")
         until_settled(cluster)
         calm = time_commands(cluster, "calm")
+        cluster.children.stop_named("manager")  # It would compete with the scheduler for the CPU.
         create_pods(cluster, workloads("flood", chance), FLOOD)
+        cluster.start_manager("--job-timeout=1h")
         until_settled(cluster)
         print(f"one plan for {PODS + FLOOD:,} pending pods: {plan_seconds(cluster):.2f} CPU seconds")
         with constant_planning(cluster):

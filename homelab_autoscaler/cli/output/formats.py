@@ -39,9 +39,10 @@ def print_data(data: object, output: DataFormat | OutputFormat) -> None:
     if output == DataFormat.YAML:
         import yaml  # noqa: PLC0415 - slow to import
 
-        dumper = yaml.CSafeDumper if yaml.__with_libyaml__ else yaml.SafeDumper
         # Loading the JSON converts enums and tuples, which a safe dumper does not accept, to plain values.
-        text = yaml.dump(json.loads(text), Dumper=dumper, sort_keys=False, allow_unicode=True).removesuffix("\n")
+        text = yaml.dump(json.loads(text), Dumper=yaml.CSafeDumper, sort_keys=False, allow_unicode=True).removesuffix(
+            "\n"
+        )
     typer.echo(text)
 
 

@@ -22,9 +22,9 @@ class Batch:
         self._latest_end = began_at + max(hold, settings.wake_batch_window)
         self._pods: set[str] = set()
 
-    def add(self, pod_uids: AbstractSet[str], seen_at: float) -> float:
-        """Add the pods that were pending at a monotonic time, and return when the batch ends."""
+    def add(self, pod_uids: AbstractSet[str], seen_at: float, now: float) -> float | None:
+        """Add the pods that were pending at `seen_at`. Return when to look for more, or None if the batch has ended."""
         if not pod_uids <= self._pods:
             self._pods |= pod_uids
             self._ends_at = max(self._ends_at, min(seen_at + self._idle, self._latest_end))
-        return self._ends_at
+        return self._ends_at if seen_at < self._ends_at and now < self._latest_end else None

@@ -88,7 +88,7 @@ class WakeReconciler:
         self._kinds: set[type[KubeObject]] = set()
         """The kinds in the last view. Empty if there was none."""
         self._batch: Batch | None = None
-        self._throttle = PlanThrottle(deps.clock, deps.settings, interval=0, share=0.5)
+        self._throttle = PlanThrottle(deps.clock, deps.settings, interval=0, share=1 / 3)
         self._recorded: set[tuple[str, str, str]] = set()
         self._room_waits: Mapping[str, RoomWait] = {}
         self._earlier: set[tuple[str, str, str]] = set()
@@ -133,7 +133,8 @@ class WakeReconciler:
         planner = WakePlanner(view, deps.options.wake_trigger, deps.settings, deps.clock.now(), self._room_waits)
         plan, self._room_waits = planner.plan(), planner.room_waits
         self._share_needs(view, planner)
-        self._throttle.end()
+        if self._batch is not None or not plan.wakes:  # The first plan of a batch must not delay the second.
+            self._throttle.end()
         self._store_records(view, planner.records)
         for claim in (*plan.cancels, *plan.abandoned):
             deps.claim_status.set_idle(claim, ENDED)  # The slot controller releases it unless it has another request.
@@ -195,7 +196,7 @@ class WakeReconciler:
         if plan.wakes or new_events:
             self._batch = self._batch or Batch(deps.settings, seen_at)
             pods = {pod.uid for wake in plan.wakes for pod in wake.pods} | {event.pod.uid for event in new_events}
-            if seen_at < (ends_at := self._batch.add(pods, seen_at)):
+            if ends_at := self._batch.add(pods, seen_at, now):
                 return [ends_at - now]
         self._batch = None
         for wake in plan.wakes:
