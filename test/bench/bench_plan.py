@@ -1,4 +1,4 @@
-"""Measure the plan for 100 machines and 300 pending pods, and whether a flood of pods delays a user's command.
+"""Measure the plan for 100 machines and 300 pending pods, and whether slow plans delay a user's command.
 
 The API server and the scheduler are real. No kubelet runs, so a boot never ends. Run: make bench BENCH=plan
 """
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 
 MACHINES, PODS, FLOOD = (3, 6, 12) if BRIEF else (100, 300, 1700)
 USER_POOL, APPS_NAMESPACE = "desks", "apps"
-ROUNDS = ("calm", "flood")
+ROUNDS = ("planning", "calm")
 
 
 def create_machines(cluster: ObservedCluster, chance: random.Random) -> None:
@@ -155,6 +155,12 @@ def until_settled(cluster: ObservedCluster) -> None:
     until(is_settled, 300)
 
 
+def has_planned_above_limit(cluster: ObservedCluster) -> bool:
+    """Return whether the operator has created the claims for a plan that left pods out."""
+    conditions = cluster.client.get(Group, pool.GROUP, POOL_NAMESPACE).status.conditions
+    return any(condition.reason == "TooManyPendingPods" for condition in conditions)
+
+
 def main() -> None:
     """Run the benchmark and report the bars."""
     chance = random.Random(1)
@@ -169,17 +175,19 @@ def main() -> None:
         first_job = seconds_until(cluster, f"unfreeze {pool.GROUP}", lambda: has_started_job(cluster))
         report("the pool is unfrozen until the first Job is unsuspended", first_job, 2, "s")
         until_settled(cluster)
-        calm = time_commands(cluster, "calm")
         cluster.children.stop_named("manager")  # It would compete with the scheduler for the CPU.
         create_pods(cluster, workloads("flood", chance), FLOOD)
         cluster.start_manager("--job-timeout=1h")
+        until(lambda: has_planned_above_limit(cluster) or BRIEF, 300, every=1)
         until_settled(cluster)
         print(f"one plan for {PODS + FLOOD:,} pending pods: {plan_seconds(cluster):.2f} CPU seconds")
         with constant_planning(cluster):
             time.sleep(1)
-            flood = time_commands(cluster, "flood")
-    for name, seconds in flood.items():
-        report(
-            f"delay of `{name}` by the flood, which takes {calm[name]:.2f} s without it", seconds - calm[name], 1, "s"
-        )
+            planning = time_commands(cluster, "planning")
+            cluster.children.stop_named("manager")
+            cluster.start_manager("--job-timeout=1h", "--wake-namespace=other")  # The same pods need no plan.
+            until_settled(cluster)
+            calm = time_commands(cluster, "calm")
+    for name, seconds in planning.items():
+        report(f"delay of `{name}` by plans, which takes {calm[name]:.2f} s without them", seconds - calm[name], 1, "s")
     print(f"load average: {os.getloadavg()[0]:.1f}")
