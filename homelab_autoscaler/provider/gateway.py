@@ -86,6 +86,9 @@ class Gateway:
                 # Keep the writer until the transport is closed below. Freeing it earlier causes a ResourceWarning.
                 writer = asyncio.StreamWriter(transport, protocol, reader, asyncio.get_running_loop())
                 await self._forward(reader, writer)
+                if transport.is_closing():  # A stopping server waits for this task, and so for the TLS shutdown.
+                    with suppress(OSError):
+                        await writer.wait_closed()
         finally:
             if not transport.is_closing():
                 transport.abort()

@@ -44,7 +44,7 @@ def complete_example(text):
     slot["metadata"]["name"] = slot["spec"]["kubernetesNodeName"]
     secrets = [
         {"kind": "Secret", "metadata": {"name": name}, "stringData": dict.fromkeys(keys.split(", "), "change-me")}
-        for name, keys in re.findall(r"secretName: (\S+) +# keys: (.+)", text)
+        for name, keys in re.findall(r"(?:secretName|caSecretName): (\S+) +# keys: (.+)", text)
     ]
     if "homelab-ssh" in text:
         secrets.append(documented_manifest(PAGES / "wake-on-lan.md", "homelab-ssh"))
