@@ -61,6 +61,7 @@ class Workloads:
         self._lock = threading.Lock()
         self._watches: dict[type[KubeObject], _Watch] = {}
         self._users: dict[str, Sequence[type[KubeObject]]] = {}
+        self._listing_lock = threading.Lock()
         self._listed: tuple[float, dict[type[KubeObject], Sequence[Any]]] | None = None
         self._deleted_apps: set[AppKey] = set()
         """The apps that have pods, but that the API server did not have when it was asked."""
@@ -186,15 +187,16 @@ class Workloads:
 
         Unless `uncached` is set, the lists are reused for `retry_seconds`.
         """
-        listed, now = self._listed, self._clock.monotonic()
-        if listed is None or uncached or now - listed[0] >= self._retry_seconds:
-            objects: dict[type[KubeObject], Sequence[Any]]
-            try:
-                objects = {kind: self._client.list(kind).items for kind in _MOUNT_KINDS}
-            except ApiError:
-                return None
-            objects[PodSummary] = list(filter(may_need_machine, objects[PodSummary]))
-            listed = self._listed = now, objects
+        with self._listing_lock:  # After a start, all workers ask at the same time.
+            listed = self._listed
+            if listed is None or uncached or self._clock.monotonic() - listed[0] >= self._retry_seconds:
+                objects: dict[type[KubeObject], Sequence[Any]]
+                try:
+                    objects = {kind: self._client.list(kind).items for kind in _MOUNT_KINDS}
+                except ApiError:
+                    return None
+                objects[PodSummary] = list(filter(may_need_machine, objects[PodSummary]))
+                listed = self._listed = self._clock.monotonic(), objects
         cached: tuple[type[KubeObject], ...] = (*POOL_KINDS, CoreNode)
         return ClusterView({kind: self._cache.lister(kind).list() for kind in cached}).replacing(listed[1])
 
