@@ -6,7 +6,7 @@ result is final.
 """
 
 from contextlib import suppress
-from functools import partial
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
@@ -36,7 +36,7 @@ from homelab_autoscaler.webhook.slots import GroupValidator, SlotValidator
 from homelab_autoscaler.webhook.standalone import probe_errors
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Sequence
 
     from homelab_autoscaler.runtime import Client, Manager
     from homelab_autoscaler.runtime.cache import Cache
@@ -75,8 +75,11 @@ def build_handlers(
         cluster_api: Whether the manager follows Cluster API ScheduledMachines, which can be in any namespace.
     """
     cached = _CachedReader(manager.cache)
-    uncached = _UncachedReader(manager.client, watch_namespace)
     slot_schedules = SlotSchedules(ScheduleStateCache())
+
+    def is_reclaimed(namespace: str, slot_name: str) -> bool:
+        # This is only needed when a slot's node name changes, which is rare enough for an uncached read.
+        return get_or_none(manager.client, NodeReclaim, slot_name, namespace) is not None
 
     def build_validators(reader: _CachedReader | _UncachedReader) -> dict[str, AdmissionHandler]:
         def closed_schedule_of_slot(namespace: str, slot_name: str) -> ClosedSchedule | None:
@@ -87,13 +90,12 @@ def build_handlers(
             PATH_CLAIMS: ClaimValidator(
                 reader.get_slot, reader.claims_of_slot, closed_schedule_of_slot, manager.clock.now, reader.get_group
             ),
-            # `is_reclaimed` is only needed when a slot's node name changes, which is rare enough for an uncached read.
             PATH_SLOTS: SlotValidator(
                 reader.get_group,
                 reader.slots_of_node,
                 reader.claims_of_slot,
                 policy,
-                uncached.is_reclaimed,
+                is_reclaimed,
                 allowed_nodes=allowed_nodes,
                 get_slot=reader.get_slot,
                 device_index=reader.device_index,
@@ -104,16 +106,18 @@ def build_handlers(
             PATH_SCHEDULED_MACHINES: ScheduledMachineValidator(reader.get_slot, reader.schedules_of_slot),
         }
 
-    uncached_validators = build_validators(uncached)
+    def validate_uncached(path: str, request: AdmissionRequest) -> Decision:
+        return build_validators(_UncachedReader(manager.client, watch_namespace))[path](request)
+
     handlers: dict[str, AdmissionHandler] = {
-        path: _ConfirmingHandler(cached_validator, uncached_validators[path], manager.cache, watch_namespace)
+        path: _ConfirmingHandler(cached_validator, partial(validate_uncached, path), manager.cache, watch_namespace)
         for path, cached_validator in build_validators(cached).items()
     }
     in_watched_namespace = handlers[PATH_SCHEDULED_MACHINES]
 
     def validate_scheduled_machine(request: AdmissionRequest) -> Decision:
         if cluster_api and request.object is not None and request.decode(ScheduledMachine).spec.slot_ref is None:
-            return uncached_validators[PATH_SCHEDULED_MACHINES](request)  # Without a slot, it reads no other objects.
+            return validate_uncached(PATH_SCHEDULED_MACHINES, request)  # Without a slot, it reads no other objects.
         return in_watched_namespace(request)
 
     handlers[PATH_SCHEDULED_MACHINES] = validate_scheduled_machine
@@ -159,7 +163,7 @@ class _CachedReader:
 
 
 class _UncachedReader:
-    """Reads the same objects as `_CachedReader`, but from the API server."""
+    """Reads the same objects as `_CachedReader`, but from the API server. Use one for each request."""
 
     def __init__(self, client: Client, watch_namespace: str | None) -> None:
         self._client = client
@@ -174,18 +178,14 @@ class _UncachedReader:
     def nodes(self) -> Iterable[CoreNode]:
         return self._client.list(CoreNode).items
 
-    def is_reclaimed(self, namespace: str, slot_name: str) -> bool:
-        return get_or_none(self._client, NodeReclaim, slot_name, namespace) is not None
-
     def claims_of_slot(self, namespace: str, slot_name: str) -> Iterable[NodeClaim]:
         return list_claims_for_slots(self._client, namespace, {slot_name})
 
     def slots_of_node(self, node_name: str) -> Iterable[Node]:
-        slots = self._client.list(Node, self._watch_namespace).items
-        return [slot for slot in slots if slot.spec.kubernetes_node_name == node_name]
+        return [slot for slot in self._slots if slot.spec.kubernetes_node_name == node_name]
 
     def device_index(self) -> SlotsByDevice:
-        return index_by_device(self._client.list(Node, self._watch_namespace).items)
+        return index_by_device(self._slots)
 
     def slots_of_group(self, namespace: str, group_name: str) -> Iterable[Node]:
         return [slot for slot in self._client.list(Node, namespace).items if slot.group == group_name]
@@ -195,6 +195,10 @@ class _UncachedReader:
         slot_key = f"{namespace}/{slot_name}"
         # `slot_of_scheduled_machine` is the cache's index function, so it returns a tuple of keys.
         return [schedule for schedule in schedules if slot_key in slot_of_scheduled_machine(schedule)]
+
+    @cached_property
+    def _slots(self) -> Sequence[Node]:
+        return self._client.list(Node, self._watch_namespace).items
 
 
 class _ConfirmingHandler:

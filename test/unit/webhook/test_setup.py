@@ -2,13 +2,14 @@
 
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 import yaml
 from runtime_helpers import FakeClock
 from upstream import five_spot
 
-from homelab_api.v2alpha1 import Group
+from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.lifecycle.observation.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.runtime import NotFoundError
 from homelab_autoscaler.runtime.client.client import ObjectList
@@ -152,3 +153,13 @@ def test_claim_present_only_in_stale_cache_does_not_cause_denial(make):
     assert judges(Late(held=[slot]))[PATH_CLAIMS](create_request(fresh)).allowed
     held = [slot, make.claim("yesterday")]
     assert not judges(Late(held=held))[PATH_CLAIMS](create_request(fresh)).allowed
+
+
+def test_each_rejection_lists_the_slots_once(make):
+    manager = EmptyCacheManager()
+    manager.client = Mock(wraps=manager.client)
+    invalid = make.slot(metadata={"annotations": {StoredRequests.annotation: "false"}})
+    judge = judges(manager)[PATH_SLOTS]
+    for rejections in (1, 2):
+        assert not judge(create_request(invalid.to_json())).allowed
+        assert [call.args[0] for call in manager.client.list.call_args_list].count(Node) == rejections
