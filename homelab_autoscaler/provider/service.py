@@ -28,10 +28,10 @@ from homelab_autoscaler.provider.pricing import node_price, pod_price
 from homelab_autoscaler.provider.scale import to_call_error
 from homelab_autoscaler.provider.state.pool import NodeRef
 from homelab_autoscaler.provider.template import gpu_label, gpu_resources, gpu_types, template_node
+from homelab_autoscaler.runtime.client.discovery import server_version
 from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.runtime.errors import ApiError
 from homelab_autoscaler.runtime.isolation import SkipOnError
-from homelab_autoscaler.schedule.backend.capi.discovery import server_version
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence

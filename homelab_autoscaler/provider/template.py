@@ -196,7 +196,7 @@ def gpu_resources(templates: Iterable[pb.Node], read_version: Callable[[], str])
     return (*_GPUS, *_GPUS_SINCE_1_35) if version >= (1, 35) else _GPUS
 
 
-def gpu_label(templates: Iterable[pb.Node], resources: Sequence[str] = _GPUS) -> str:
+def gpu_label(templates: Iterable[pb.Node], resources: Sequence[str]) -> str:
     """Return the label that identifies GPU nodes, or "" if there is none.
 
     It is a label that contains "gpu" or "accelerator" and is set on exactly the templates with one of `resources`.
@@ -214,7 +214,7 @@ def gpu_label(templates: Iterable[pb.Node], resources: Sequence[str] = _GPUS) ->
     return min(candidates, key=lambda key: (not key.endswith(".product"), key), default="")
 
 
-def gpu_types(templates: Sequence[pb.Node], resources: Sequence[str] = _GPUS) -> list[str]:
+def gpu_types(templates: Sequence[pb.Node], resources: Sequence[str]) -> list[str]:
     """Return the sorted values of the GPU label across all templates."""
     label = gpu_label(templates, resources)
     return sorted({template.metadata.labels[label] for template in templates if label in template.metadata.labels})

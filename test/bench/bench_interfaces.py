@@ -33,7 +33,6 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument(
         "--scale", type=int, default=1 if BRIEF else 10, help="the size of the large home. 1 measures only a usual one"
     )
-    parser.add_argument("--full-histories", action="store_true", help="give every machine 1,000 boots")
     return parser.parse_args()
 
 
@@ -43,7 +42,7 @@ def home_in_use(scale: int, options: argparse.Namespace, webhook_port: int) -> I
     with real_cluster() as cluster, ExitStack() as stack:
         shares = [stack.enter_context(serve(lambda _: None, NAS_HOST.format(part + 1))) for part in range(scale)]
         ports = [share.getsockname()[1] for share in shares]
-        home = Home(cluster.client, options.seed, ports, full_histories=options.full_histories)
+        home = Home(cluster.client, options.seed, ports)
         home.create_machines()
         manager.adopt_machines(cluster, home, webhook_port)
         home.create_running_pods()

@@ -86,8 +86,8 @@ class Machine:
 class Home:
     """Writes the objects of a home to an API server. `nas_ports` has an open port for each repetition."""
 
-    def __init__(self, client: Client, seed: int, nas_ports: list[int], *, full_histories: bool) -> None:
-        self._client, self._nas_ports, self._full_histories = client, nas_ports, full_histories
+    def __init__(self, client: Client, seed: int, nas_ports: list[int]) -> None:
+        self._client, self._nas_ports = client, nas_ports
         self._now = datetime.now(UTC)
         # Each repetition has its own generator, so the first one is the same at every scale.
         self._randoms = [random.Random(f"{seed}/{part}") for part in range(len(nas_ports))]
@@ -115,7 +115,7 @@ class Home:
         for part, machines in enumerate(self._parts):
             for machine, boots in zip(machines, _BOOTS, strict=True):
                 self._create_slot(part, machine)
-                self._create_history(machine, MAX_BOOTS if self._full_histories else boots)
+                self._create_history(machine, boots)
             _in_parallel(self._create_node, self._nodes(part))
 
     def _nodes(self, part: int) -> list[Machine]:

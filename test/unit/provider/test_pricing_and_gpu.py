@@ -11,6 +11,8 @@ from homelab_autoscaler.provider.pricing import node_price, pod_price
 from homelab_autoscaler.provider.service import CloudProviderService
 from homelab_autoscaler.provider.template import gpu_label, gpu_types, template_node
 
+NVIDIA = ["nvidia.com/gpu"]
+
 
 def price(world, labels, hours=1.0, name="template-node-for-lab-123"):
     return node_price(world.pool.views(), name, labels, hours)
@@ -82,8 +84,8 @@ def test_gpu_label_comes_from_templates_with_a_gpu():
         gpu_group("b", labels={"nvidia.com/gpu.product": "T4", "nvidia.com/gpu.count": "1"}),
         gpu_group("c", gpu=False, labels={"disk": "ssd"}),
     ]
-    assert gpu_label(groups) == "nvidia.com/gpu.product"
-    assert gpu_types(groups) == ["RTX-3090", "T4"]
+    assert gpu_label(groups, NVIDIA) == "nvidia.com/gpu.product"
+    assert gpu_types(groups, NVIDIA) == ["RTX-3090", "T4"]
 
 
 @pytest.mark.parametrize(
@@ -116,20 +118,20 @@ def test_gpu_label_is_offered_only_for_resources_that_the_autoscaler_knows(env, 
 def test_label_shared_with_an_unknown_kind_of_gpu_is_not_the_gpu_label():
     template = {"capacity": {"gpu.intel.com/i915": "1"}, "labels": {"gpu": "intel"}}
     intel = template_node(Group.from_json({"metadata": {"name": "intel"}, "spec": {"template": template}}), [], [])
-    assert gpu_label([gpu_group("a", labels={"gpu": "nvidia"}), intel]) == ""
+    assert gpu_label([gpu_group("a", labels={"gpu": "nvidia"}), intel], NVIDIA) == ""
 
 
 def test_label_shared_with_non_gpu_groups_is_not_the_gpu_label():
     labels = {"accelerator": "none"}
     groups = [gpu_group("a", labels=labels), gpu_group("c", gpu=False, labels=labels)]
-    assert gpu_label(groups) == ""
-    assert gpu_types(groups) == []
+    assert gpu_label(groups, NVIDIA) == ""
+    assert gpu_types(groups, NVIDIA) == []
 
 
 def test_label_on_only_some_gpu_groups_is_not_the_gpu_label():
-    assert gpu_label([gpu_group("a", labels={"gpu": "x"}), gpu_group("b")]) == ""
+    assert gpu_label([gpu_group("a", labels={"gpu": "x"}), gpu_group("b")], NVIDIA) == ""
 
 
 def test_gpu_label_is_empty_when_no_template_has_a_gpu():
-    assert gpu_label([gpu_group("a", gpu=False, labels={"gpu": "x"})]) == ""
-    assert gpu_label([]) == ""
+    assert gpu_label([gpu_group("a", gpu=False, labels={"gpu": "x"})], NVIDIA) == ""
+    assert gpu_label([], NVIDIA) == ""

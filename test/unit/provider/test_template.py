@@ -202,4 +202,4 @@ def test_remembered_nodes_supply_what_the_specs_leave_out(make_slot):
 
 def test_gpu_listed_on_slots_gives_a_gpu_label(make_slot):
     slot = remembering(make_slot, "a", {"labels": {"gpu": "yes"}}, nodeCapacity={"nvidia.com/gpu": "1"})
-    assert gpu_label([template_node(group(), [slot], [])]) == "gpu"
+    assert gpu_label([template_node(group(), [slot], [])], ["nvidia.com/gpu"]) == "gpu"

@@ -21,8 +21,9 @@ from homelab_api.conditions import new_condition
 from homelab_api.fivespot.v1beta1 import MachineCondition, MachineReason, ObjectRef
 from homelab_autoscaler.claim.attempts import MAX_BACKOFF, creation_backoff
 from homelab_autoscaler.runtime import AlreadyExistsError, ApiError
+from homelab_autoscaler.runtime.client.discovery import server_version
 from homelab_autoscaler.schedule.backend.base import BackendResult, stored_refs
-from homelab_autoscaler.schedule.backend.capi.discovery import CORE_GROUP, MACHINE_VERSIONS, server_version
+from homelab_autoscaler.schedule.backend.capi.discovery import CORE_GROUP, MACHINE_VERSIONS
 from homelab_autoscaler.schedule.backend.capi.lookup import (
     ALLOWED_GROUPS,
     POLL_INTERVAL,

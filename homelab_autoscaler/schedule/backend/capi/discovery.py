@@ -7,15 +7,13 @@ the middle of being installed.
 import threading
 from dataclasses import dataclass
 from functools import cache
-from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, cast
 
-import orjson
 from pydantic import Field
 
 from homelab_api.meta import JsonObject, KubeObject, ResourceInfo
-from homelab_autoscaler.runtime.client.decoding import MAX_BUFFERED_BYTES
-from homelab_autoscaler.runtime.errors import KindNotServedError, NotFoundError, from_reply
+from homelab_autoscaler.runtime.client.discovery import get_document
+from homelab_autoscaler.runtime.errors import KindNotServedError, NotFoundError
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client, Clock
@@ -130,34 +128,13 @@ class KindDiscovery:
         return [resource for resource in fresh.resources if resource.kind == kind]
 
     def _fetch_group(self, group: str) -> list[ResourceInfo]:
-        document = _get_document(self._client, self._clock, f"/apis/{group}")
+        document = get_document(self._client, self._clock, f"/apis/{group}")
         resources = []
         for version in [entry["version"] for entry in document.get("versions") or []]:
-            listed = _get_document(self._client, self._clock, f"/apis/{group}/{version}").get("resources") or []
+            listed = get_document(self._client, self._clock, f"/apis/{group}/{version}").get("resources") or []
             resources += [
                 ResourceInfo(group, version, entry["kind"], entry["name"], namespaced=entry["namespaced"])
                 for entry in listed
                 if "/" not in entry["name"]  # Skip subresources, such as `machines/status`.
             ]
         return resources
-
-
-def server_version(client: Client, clock: Clock) -> str:
-    """Return the version that an API server reports, such as `v1.34.1`, or "" if it reports none.
-
-    Raises:
-        ApiError: The request failed.
-    """
-    return str(_get_document(client, clock, "/version").get("gitVersion") or "")
-
-
-def _get_document(client: Client, clock: Clock, path: str) -> JsonObject:
-    """Get a discovery document. Return {} if it does not exist."""
-    reply = client.transport.request("GET", path, max_body=MAX_BUFFERED_BYTES)
-    reply.close()  # Discards the rest of an oversized response, which only a hostile workload cluster would send.
-    if reply.status == HTTPStatus.NOT_FOUND:
-        return {}
-    if reply.status >= HTTPStatus.BAD_REQUEST:
-        raise from_reply(reply.status, reply.body, reply.headers, clock.now())
-    document: JsonObject = orjson.loads(reply.body)
-    return document
