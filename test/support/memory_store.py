@@ -16,7 +16,7 @@ from homelab_autoscaler.runtime.client.patch import MergePatch, merge
 from homelab_autoscaler.runtime.errors import AlreadyExistsError, ApiError, ConflictError, NotFoundError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterable, Sequence
 
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.runtime.client.patch import Patch
@@ -81,12 +81,12 @@ class MemoryStore:
         *,
         label_selector: str | None = None,
         field_selector: str | None = None,
-        known: Callable[[JsonObject], T | None] | None = None,
+        known: Iterable[T] = (),
     ) -> ListResult[T]:
         """List objects. Only the selectors `label=value` and `path.to.field=value` are supported."""
         with self._inject_fault("list", kind), self._lock:
             found = [
-                (known(body["metadata"]) if known is not None else None) or kind.from_json(body)
+                kind.from_json(body)
                 for (stored, ns, _), body in sorted(self._objects.items(), key=lambda item: item[0][1:])
                 if stored is kind
                 and namespace in {None, ns}

@@ -19,7 +19,7 @@ from homelab_autoscaler.runtime import ApiError, ForbiddenError, KindNotServedEr
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from homelab_api.meta import JsonObject, KubeObject
+    from homelab_api.meta import KubeObject
     from homelab_autoscaler.runtime import Manager
     from homelab_autoscaler.runtime.cache.dynamic import DynamicWatch
 
@@ -172,13 +172,8 @@ class Workloads:
         """Return the view with all pods and volumes read from the API server, or None if they cannot be read."""
         if (view := self.view()) is None:
             return None
-        cached = {(obj.uid, obj.metadata.resource_version): obj for kind in _MOUNT_KINDS for obj in view.all(kind)}
-
-        def find_cached(metadata: JsonObject) -> KubeObject | None:
-            return cached.get((metadata["uid"], metadata["resourceVersion"]))
-
         try:
-            return view.replacing({kind: self._client.list(kind, known=find_cached).items for kind in _MOUNT_KINDS})
+            return view.replacing({kind: self._client.list(kind, known=view.all(kind)).items for kind in _MOUNT_KINDS})
         except ApiError:
             return None
 

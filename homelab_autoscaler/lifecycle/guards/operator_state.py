@@ -126,7 +126,7 @@ class RunningOperatorState(OperatorState):
         slots_by_device: SlotsByDevice = deps.cached.slots_for_device
         snapshots: SnapshotReader = deps.snapshots
         if self.uncached and any(devices_of_slot(slot)):
-            slots_by_device = index_by_device(deps.client.list(Node, self._namespace).items)
+            slots_by_device = index_by_device(self._list_slots())
             snapshots = deps.uncached_snapshots
         for conflict in find_device_conflicts(slot, slots_by_device):
             if not conflict.keeps_device:
@@ -162,8 +162,8 @@ class RunningOperatorState(OperatorState):
         # List the Jobs first. If a Job finishes between the two lists, its claim shows the startup.
         selector = f"{names.LABEL_JOB_TYPE} in ({names.JOB_TYPE_STARTUP},{names.JOB_TYPE_WAKE})"
         jobs = deps.client.list(Job, namespace, label_selector=selector).items
-        claims, slots = deps.client.list(NodeClaim, namespace).items, deps.client.list(Node, namespace).items
-        return find_circuit_wait(snapshot, deps.settings, jobs, claims, slots)
+        claims = deps.client.list(NodeClaim, namespace, known=cached.claims.list()).items
+        return find_circuit_wait(snapshot, deps.settings, jobs, claims, self._list_slots())
 
     @override
     def has_current_heartbeat(self, node_name: str, /) -> bool:
@@ -174,3 +174,6 @@ class RunningOperatorState(OperatorState):
     def cooldown_until(self, job: Job, now: datetime, /) -> datetime | None:
         """Look up the cached Jobs that used the same devices."""
         return self._cooldown.available_at(job, now)
+
+    def _list_slots(self) -> Sequence[Node]:
+        return self._deps.client.list(Node, self._namespace, known=self._deps.cached.slots.list()).items

@@ -174,11 +174,7 @@ class PoolState:
 
     def list_claims(self) -> list[NodeClaim]:
         """Read all claims from the API server and remember them. Raises ApiError."""
-        # Reuse the cached objects that are unchanged. In a large pool, decoding them again costs time and memory.
-        cached = {(claim.uid, claim.metadata.resource_version): claim for claim in self._cache.lister(NodeClaim).list()}
-        listed = self._client.list(
-            NodeClaim, self.namespace, known=lambda metadata: cached.get((metadata["uid"], metadata["resourceVersion"]))
-        )
+        listed = self._client.list(NodeClaim, self.namespace, known=self._cache.lister(NodeClaim).list())
         self.remember_claims(listed.items, listed.resource_version)
         return listed.items
 

@@ -124,7 +124,7 @@ class Client:
         *,
         label_selector: str | None = None,
         field_selector: str | None = None,
-        known: Callable[[JsonObject], T | None] | None = None,
+        known: Iterable[T] = (),
     ) -> ObjectList[T]:
         """List the objects of a kind, in pages of `PAGE_SIZE`.
 
@@ -135,13 +135,13 @@ class Client:
             namespace: The namespace, or None for all.
             label_selector: A label selector.
             field_selector: A field selector.
-            known: Given an item's metadata, returns an already decoded object with the same UID and
-                resourceVersion, or None. This avoids decoding the item again.
+            known: Objects from a cache. Those that have not changed are returned instead of being decoded again.
         """
+        decoded = {(obj.uid, obj.metadata.resource_version): obj for obj in known}
 
         def decode(page: JsonObject) -> Iterator[T]:
             for item in page.pop("items", None) or []:
-                obj = None if known is None else known(item["metadata"])
+                obj = decoded.get((item["metadata"]["uid"], item["metadata"]["resourceVersion"])) if decoded else None
                 obj = obj or to_model(kind, item, self._unreadable_observers)
                 if obj is not None:
                     yield obj

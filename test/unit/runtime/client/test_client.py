@@ -106,15 +106,17 @@ def test_list_restarts_without_pagination_when_the_token_expires(script, client)
     assert "limit" not in script.seen[2].target
 
 
-def test_list_reuses_already_decoded_objects(script, client):
+def test_list_reuses_only_the_known_objects_that_have_not_changed(script, client):
     other = {"kind": "Node", "metadata": {"name": "n2", "uid": "u2", "resourceVersion": "8"}}
     script.reply(200, {"metadata": {"resourceVersion": "9"}, "items": [NODE, other]})
     held = CoreNode.from_json(NODE)
+    outdated = CoreNode.from_json({"metadata": other["metadata"] | {"resourceVersion": "7"}})
+    deleted = CoreNode.from_json({"metadata": {"name": "n3", "uid": "u3", "resourceVersion": "6"}})
 
-    nodes = client.list(CoreNode, known=lambda metadata: held if metadata["uid"] == "u1" else None)
+    first, second = client.list(CoreNode, known=[held, outdated, deleted]).items
 
-    assert nodes.items[0] is held
-    assert [node.name for node in nodes.items] == ["n1", "n2"]
+    assert first is held
+    assert (second.name, second.metadata.resource_version) == ("n2", "8")
 
 
 @pytest.mark.parametrize("status", [404, 500])
