@@ -16,8 +16,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.manager.manager import Manager
 
 EXIT_FAILED = 1
-_SWITCH_INTERVAL = 0.001
-"""While one thread computes, each system call of another thread waits this long. Python's default is 5 ms."""
 _M_MMAP_THRESHOLD, _M_ARENA_MAX = -3, -8
 _LARGE_BUFFER_BYTES = 128 * 1024
 
@@ -52,7 +50,6 @@ def run_process(
     stop = stop or StopSignal()
     stop_on_signals(stop)
     _share_freed_memory()
-    sys.setswitchinterval(_SWITCH_INTERVAL)
     try:
         manager.run(stop)
     except LeadershipLost:
